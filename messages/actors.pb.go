@@ -77,6 +77,58 @@ func (ContentState) EnumDescriptor() ([]byte, []int) {
 	return file_messages_actors_proto_rawDescGZIP(), []int{0}
 }
 
+type List_Of int32
+
+const (
+	List_FILES    List_Of = 0
+	List_VERSIONS List_Of = 1 // all versions and delete markers, those of a path newest first
+	List_MOMENT   List_Of = 2 // the versions that were current at at_unix_us
+	List_RULES    List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
+)
+
+// Enum value maps for List_Of.
+var (
+	List_Of_name = map[int32]string{
+		0: "FILES",
+		1: "VERSIONS",
+		2: "MOMENT",
+		3: "RULES",
+	}
+	List_Of_value = map[string]int32{
+		"FILES":    0,
+		"VERSIONS": 1,
+		"MOMENT":   2,
+		"RULES":    3,
+	}
+)
+
+func (x List_Of) Enum() *List_Of {
+	p := new(List_Of)
+	*p = x
+	return p
+}
+
+func (x List_Of) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (List_Of) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_actors_proto_enumTypes[1].Descriptor()
+}
+
+func (List_Of) Type() protoreflect.EnumType {
+	return &file_messages_actors_proto_enumTypes[1]
+}
+
+func (x List_Of) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use List_Of.Descriptor instead.
+func (List_Of) EnumDescriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{23, 0}
+}
+
 // The only registered type on the wire: an unknown inner type is refused, not a crash.
 type Envelope struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1297,6 +1349,97 @@ func (x *Compose) GetIdempotencyKey() string {
 	return ""
 }
 
+// Answered by MutationReply.
+type EditVersions struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Types that are valid to be assigned to Kind:
+	//
+	//	*EditVersions_Rule
+	//	*EditVersions_Version
+	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditVersions) Reset() {
+	*x = EditVersions{}
+	mi := &file_messages_actors_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditVersions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditVersions) ProtoMessage() {}
+
+func (x *EditVersions) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditVersions.ProtoReflect.Descriptor instead.
+func (*EditVersions) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *EditVersions) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *EditVersions) GetKind() isEditVersions_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return nil
+}
+
+func (x *EditVersions) GetRule() *SetVersioning {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Rule); ok {
+			return x.Rule
+		}
+	}
+	return nil
+}
+
+func (x *EditVersions) GetVersion() *ChangeVersion {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Version); ok {
+			return x.Version
+		}
+	}
+	return nil
+}
+
+type isEditVersions_Kind interface {
+	isEditVersions_Kind()
+}
+
+type EditVersions_Rule struct {
+	Rule *SetVersioning `protobuf:"bytes,2,opt,name=rule,proto3,oneof"`
+}
+
+type EditVersions_Version struct {
+	Version *ChangeVersion `protobuf:"bytes,3,opt,name=version,proto3,oneof"`
+}
+
+func (*EditVersions_Rule) isEditVersions_Kind() {}
+
+func (*EditVersions_Version) isEditVersions_Kind() {}
+
 type MutationReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1308,7 +1451,7 @@ type MutationReply struct {
 
 func (x *MutationReply) Reset() {
 	*x = MutationReply{}
-	mi := &file_messages_actors_proto_msgTypes[17]
+	mi := &file_messages_actors_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1463,7 @@ func (x *MutationReply) String() string {
 func (*MutationReply) ProtoMessage() {}
 
 func (x *MutationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[17]
+	mi := &file_messages_actors_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1476,7 @@ func (x *MutationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MutationReply.ProtoReflect.Descriptor instead.
 func (*MutationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{17}
+	return file_messages_actors_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MutationReply) GetHeader() *Header {
@@ -1364,13 +1507,14 @@ type Stat struct {
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	WithVolumes   bool                   `protobuf:"varint,4,opt,name=with_volumes,json=withVolumes,proto3" json:"with_volumes,omitempty"`
+	VersionId     uint64                 `protobuf:"varint,5,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // as in ChangeVersion
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_messages_actors_proto_msgTypes[18]
+	mi := &file_messages_actors_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1526,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[18]
+	mi := &file_messages_actors_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1539,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{18}
+	return file_messages_actors_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Stat) GetHeader() *Header {
@@ -1426,6 +1570,13 @@ func (x *Stat) GetWithVolumes() bool {
 	return false
 }
 
+func (x *Stat) GetVersionId() uint64 {
+	if x != nil {
+		return x.VersionId
+	}
+	return 0
+}
+
 type StatReply struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Header            *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1445,7 +1596,7 @@ type StatReply struct {
 
 func (x *StatReply) Reset() {
 	*x = StatReply{}
-	mi := &file_messages_actors_proto_msgTypes[19]
+	mi := &file_messages_actors_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1608,7 @@ func (x *StatReply) String() string {
 func (*StatReply) ProtoMessage() {}
 
 func (x *StatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[19]
+	mi := &file_messages_actors_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1621,7 @@ func (x *StatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatReply.ProtoReflect.Descriptor instead.
 func (*StatReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{19}
+	return file_messages_actors_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StatReply) GetHeader() *Header {
@@ -1559,13 +1710,14 @@ type ReadManifest struct {
 	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	First         uint64                 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	VersionId     uint64                 `protobuf:"varint,6,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // as in ChangeVersion
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadManifest) Reset() {
 	*x = ReadManifest{}
-	mi := &file_messages_actors_proto_msgTypes[20]
+	mi := &file_messages_actors_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1729,7 @@ func (x *ReadManifest) String() string {
 func (*ReadManifest) ProtoMessage() {}
 
 func (x *ReadManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[20]
+	mi := &file_messages_actors_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1742,7 @@ func (x *ReadManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifest.ProtoReflect.Descriptor instead.
 func (*ReadManifest) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{20}
+	return file_messages_actors_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadManifest) GetHeader() *Header {
@@ -1628,6 +1780,13 @@ func (x *ReadManifest) GetFirst() uint64 {
 	return 0
 }
 
+func (x *ReadManifest) GetVersionId() uint64 {
+	if x != nil {
+		return x.VersionId
+	}
+	return 0
+}
+
 type ReadManifestReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1642,7 +1801,7 @@ type ReadManifestReply struct {
 
 func (x *ReadManifestReply) Reset() {
 	*x = ReadManifestReply{}
-	mi := &file_messages_actors_proto_msgTypes[21]
+	mi := &file_messages_actors_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1654,7 +1813,7 @@ func (x *ReadManifestReply) String() string {
 func (*ReadManifestReply) ProtoMessage() {}
 
 func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[21]
+	mi := &file_messages_actors_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1667,7 +1826,7 @@ func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifestReply.ProtoReflect.Descriptor instead.
 func (*ReadManifestReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{21}
+	return file_messages_actors_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReadManifestReply) GetHeader() *Header {
@@ -1713,20 +1872,26 @@ func (x *ReadManifestReply) GetAway() []string {
 }
 
 type List struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Delimiter     string                 `protobuf:"bytes,4,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
-	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	After         string                 `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"` // exclusive
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Header    *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Tenant    string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Prefix    string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Delimiter string                 `protobuf:"bytes,4,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
+	Limit     uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	After     string                 `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"` // exclusive
+	Of        List_Of                `protobuf:"varint,7,opt,name=of,proto3,enum=tiercel.v1.List_Of" json:"of,omitempty"`
+	// The page begins with the versions of `after` whose id is lower, even inside of a group. 0: after the path, or after
+	// its group if it has one.
+	AfterVersion  uint64 `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
+	AtUnixUs      int64  `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
+	DirectoryFile string `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_messages_actors_proto_msgTypes[22]
+	mi := &file_messages_actors_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1903,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[22]
+	mi := &file_messages_actors_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1916,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{22}
+	return file_messages_actors_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *List) GetHeader() *Header {
@@ -1796,6 +1961,34 @@ func (x *List) GetAfter() string {
 	return ""
 }
 
+func (x *List) GetOf() List_Of {
+	if x != nil {
+		return x.Of
+	}
+	return List_FILES
+}
+
+func (x *List) GetAfterVersion() uint64 {
+	if x != nil {
+		return x.AfterVersion
+	}
+	return 0
+}
+
+func (x *List) GetAtUnixUs() int64 {
+	if x != nil {
+		return x.AtUnixUs
+	}
+	return 0
+}
+
+func (x *List) GetDirectoryFile() string {
+	if x != nil {
+		return x.DirectoryFile
+	}
+	return ""
+}
+
 type ListReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1804,13 +1997,16 @@ type ListReply struct {
 	Prefixes      []string               `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
 	Next          string                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"` // empty: the end
 	Unchecked     bool                   `protobuf:"varint,6,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	NextVersion   uint64                 `protobuf:"varint,7,opt,name=next_version,json=nextVersion,proto3" json:"next_version,omitempty"` // to pass as after_version
+	AtUnixUs      int64                  `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`        // of a MOMENT: to pass for further pages. Later writes never change what it shows
+	Rules         []*VersioningRow       `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_messages_actors_proto_msgTypes[23]
+	mi := &file_messages_actors_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +2018,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[23]
+	mi := &file_messages_actors_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +2031,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{23}
+	return file_messages_actors_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListReply) GetHeader() *Header {
@@ -1880,17 +2076,39 @@ func (x *ListReply) GetUnchecked() bool {
 	return false
 }
 
+func (x *ListReply) GetNextVersion() uint64 {
+	if x != nil {
+		return x.NextVersion
+	}
+	return 0
+}
+
+func (x *ListReply) GetAtUnixUs() int64 {
+	if x != nil {
+		return x.AtUnixUs
+	}
+	return 0
+}
+
+func (x *ListReply) GetRules() []*VersioningRow {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
 type ListedFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Row           *FileRow               `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	Newest        bool                   `protobuf:"varint,3,opt,name=newest,proto3" json:"newest,omitempty"` // among VERSIONS: the path has no newer version or delete marker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListedFile) Reset() {
 	*x = ListedFile{}
-	mi := &file_messages_actors_proto_msgTypes[24]
+	mi := &file_messages_actors_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +2120,7 @@ func (x *ListedFile) String() string {
 func (*ListedFile) ProtoMessage() {}
 
 func (x *ListedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[24]
+	mi := &file_messages_actors_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2133,7 @@ func (x *ListedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedFile.ProtoReflect.Descriptor instead.
 func (*ListedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{24}
+	return file_messages_actors_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListedFile) GetPath() string {
@@ -1932,6 +2150,13 @@ func (x *ListedFile) GetRow() *FileRow {
 	return nil
 }
 
+func (x *ListedFile) GetNewest() bool {
+	if x != nil {
+		return x.Newest
+	}
+	return false
+}
+
 type ClusterStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Header          *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1942,7 +2167,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_messages_actors_proto_msgTypes[25]
+	mi := &file_messages_actors_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2179,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[25]
+	mi := &file_messages_actors_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2192,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{25}
+	return file_messages_actors_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ClusterStatus) GetHeader() *Header {
@@ -2005,15 +2230,16 @@ type ClusterStatusReply struct {
 	ConfState     []byte                 `protobuf:"bytes,18,opt,name=conf_state,json=confState,proto3" json:"conf_state,omitempty"` // raftpb.ConfState at applied
 	Jobs          []*JobRow              `protobuf:"bytes,20,rep,name=jobs,proto3" json:"jobs,omitempty"`                            // that have not ended, and the newest that have
 	Tiers         []*TierUse             `protobuf:"bytes,21,rep,name=tiers,proto3" json:"tiers,omitempty"`
-	License       *LicenseInfo           `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"`                       // of the edge, for people
-	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"` // log index of the newest command that took a file from its path; the earlier ones are not remembered
+	License       *LicenseInfo           `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"`                                     // of the edge, for people
+	ExpireAfterMs uint64                 `protobuf:"varint,61,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"` // pause before the master's next Expire; 0: none is needed
+	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that took a file from its path; the earlier ones are not remembered
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterStatusReply) Reset() {
 	*x = ClusterStatusReply{}
-	mi := &file_messages_actors_proto_msgTypes[26]
+	mi := &file_messages_actors_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +2251,7 @@ func (x *ClusterStatusReply) String() string {
 func (*ClusterStatusReply) ProtoMessage() {}
 
 func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[26]
+	mi := &file_messages_actors_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +2264,7 @@ func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusReply.ProtoReflect.Descriptor instead.
 func (*ClusterStatusReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{26}
+	return file_messages_actors_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ClusterStatusReply) GetHeader() *Header {
@@ -2181,6 +2407,13 @@ func (x *ClusterStatusReply) GetLicense() *LicenseInfo {
 	return nil
 }
 
+func (x *ClusterStatusReply) GetExpireAfterMs() uint64 {
+	if x != nil {
+		return x.ExpireAfterMs
+	}
+	return 0
+}
+
 func (x *ClusterStatusReply) GetRemovedAt() uint64 {
 	if x != nil {
 		return x.RemovedAt
@@ -2200,7 +2433,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_actors_proto_msgTypes[27]
+	mi := &file_messages_actors_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2445,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[27]
+	mi := &file_messages_actors_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2458,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{27}
+	return file_messages_actors_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -2260,7 +2493,7 @@ type Begin struct {
 
 func (x *Begin) Reset() {
 	*x = Begin{}
-	mi := &file_messages_actors_proto_msgTypes[28]
+	mi := &file_messages_actors_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2505,7 @@ func (x *Begin) String() string {
 func (*Begin) ProtoMessage() {}
 
 func (x *Begin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[28]
+	mi := &file_messages_actors_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2518,7 @@ func (x *Begin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Begin.ProtoReflect.Descriptor instead.
 func (*Begin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{28}
+	return file_messages_actors_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Begin) GetHeader() *Header {
@@ -2329,7 +2562,7 @@ type BeginItem struct {
 
 func (x *BeginItem) Reset() {
 	*x = BeginItem{}
-	mi := &file_messages_actors_proto_msgTypes[29]
+	mi := &file_messages_actors_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2574,7 @@ func (x *BeginItem) String() string {
 func (*BeginItem) ProtoMessage() {}
 
 func (x *BeginItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[29]
+	mi := &file_messages_actors_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2587,7 @@ func (x *BeginItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginItem.ProtoReflect.Descriptor instead.
 func (*BeginItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{29}
+	return file_messages_actors_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BeginItem) GetItem() uint64 {
@@ -2451,7 +2684,7 @@ type BeginReply struct {
 
 func (x *BeginReply) Reset() {
 	*x = BeginReply{}
-	mi := &file_messages_actors_proto_msgTypes[30]
+	mi := &file_messages_actors_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2696,7 @@ func (x *BeginReply) String() string {
 func (*BeginReply) ProtoMessage() {}
 
 func (x *BeginReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[30]
+	mi := &file_messages_actors_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2709,7 @@ func (x *BeginReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginReply.ProtoReflect.Descriptor instead.
 func (*BeginReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{30}
+	return file_messages_actors_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BeginReply) GetHeader() *Header {
@@ -2509,7 +2742,7 @@ type BeginGrant struct {
 
 func (x *BeginGrant) Reset() {
 	*x = BeginGrant{}
-	mi := &file_messages_actors_proto_msgTypes[31]
+	mi := &file_messages_actors_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2754,7 @@ func (x *BeginGrant) String() string {
 func (*BeginGrant) ProtoMessage() {}
 
 func (x *BeginGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[31]
+	mi := &file_messages_actors_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2767,7 @@ func (x *BeginGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginGrant.ProtoReflect.Descriptor instead.
 func (*BeginGrant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{31}
+	return file_messages_actors_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BeginGrant) GetItem() uint64 {
@@ -2604,7 +2837,7 @@ type ReleaseQuota struct {
 
 func (x *ReleaseQuota) Reset() {
 	*x = ReleaseQuota{}
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2849,7 @@ func (x *ReleaseQuota) String() string {
 func (*ReleaseQuota) ProtoMessage() {}
 
 func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2862,7 @@ func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseQuota.ProtoReflect.Descriptor instead.
 func (*ReleaseQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{32}
+	return file_messages_actors_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReleaseQuota) GetSession() uint64 {
@@ -2656,7 +2889,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2901,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2914,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{33}
+	return file_messages_actors_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Commit) GetHeader() *Header {
@@ -2708,7 +2941,7 @@ type CommitReply struct {
 
 func (x *CommitReply) Reset() {
 	*x = CommitReply{}
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2720,7 +2953,7 @@ func (x *CommitReply) String() string {
 func (*CommitReply) ProtoMessage() {}
 
 func (x *CommitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2733,7 +2966,7 @@ func (x *CommitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitReply.ProtoReflect.Descriptor instead.
 func (*CommitReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{34}
+	return file_messages_actors_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CommitReply) GetHeader() *Header {
@@ -2762,7 +2995,7 @@ type CommitOutcome struct {
 
 func (x *CommitOutcome) Reset() {
 	*x = CommitOutcome{}
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2774,7 +3007,7 @@ func (x *CommitOutcome) String() string {
 func (*CommitOutcome) ProtoMessage() {}
 
 func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2787,7 +3020,7 @@ func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOutcome.ProtoReflect.Descriptor instead.
 func (*CommitOutcome) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{35}
+	return file_messages_actors_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CommitOutcome) GetProposal() uint64 {
@@ -2843,7 +3076,7 @@ type MasterReady struct {
 
 func (x *MasterReady) Reset() {
 	*x = MasterReady{}
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +3088,7 @@ func (x *MasterReady) String() string {
 func (*MasterReady) ProtoMessage() {}
 
 func (x *MasterReady) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +3101,7 @@ func (x *MasterReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterReady.ProtoReflect.Descriptor instead.
 func (*MasterReady) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{36}
+	return file_messages_actors_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MasterReady) GetNode() string {
@@ -2982,7 +3215,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2994,7 +3227,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3007,7 +3240,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{37}
+	return file_messages_actors_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Peer) GetNode() string {
@@ -3057,7 +3290,7 @@ type AppendRecords struct {
 
 func (x *AppendRecords) Reset() {
 	*x = AppendRecords{}
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3302,7 @@ func (x *AppendRecords) String() string {
 func (*AppendRecords) ProtoMessage() {}
 
 func (x *AppendRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3315,7 @@ func (x *AppendRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecords.ProtoReflect.Descriptor instead.
 func (*AppendRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{38}
+	return file_messages_actors_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AppendRecords) GetHeader() *Header {
@@ -3129,7 +3362,7 @@ type AppendItem struct {
 
 func (x *AppendItem) Reset() {
 	*x = AppendItem{}
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3141,7 +3374,7 @@ func (x *AppendItem) String() string {
 func (*AppendItem) ProtoMessage() {}
 
 func (x *AppendItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3154,7 +3387,7 @@ func (x *AppendItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendItem.ProtoReflect.Descriptor instead.
 func (*AppendItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{39}
+	return file_messages_actors_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AppendItem) GetItem() uint64 {
@@ -3224,7 +3457,7 @@ type AppendRecordsReply struct {
 
 func (x *AppendRecordsReply) Reset() {
 	*x = AppendRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3236,7 +3469,7 @@ func (x *AppendRecordsReply) String() string {
 func (*AppendRecordsReply) ProtoMessage() {}
 
 func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3249,7 +3482,7 @@ func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecordsReply.ProtoReflect.Descriptor instead.
 func (*AppendRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{40}
+	return file_messages_actors_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AppendRecordsReply) GetHeader() *Header {
@@ -3287,7 +3520,7 @@ type AppendedItem struct {
 
 func (x *AppendedItem) Reset() {
 	*x = AppendedItem{}
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3299,7 +3532,7 @@ func (x *AppendedItem) String() string {
 func (*AppendedItem) ProtoMessage() {}
 
 func (x *AppendedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3312,7 +3545,7 @@ func (x *AppendedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendedItem.ProtoReflect.Descriptor instead.
 func (*AppendedItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{41}
+	return file_messages_actors_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AppendedItem) GetItem() uint64 {
@@ -3374,7 +3607,7 @@ type ReplicateRecords struct {
 
 func (x *ReplicateRecords) Reset() {
 	*x = ReplicateRecords{}
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3386,7 +3619,7 @@ func (x *ReplicateRecords) String() string {
 func (*ReplicateRecords) ProtoMessage() {}
 
 func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3399,7 +3632,7 @@ func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecords.ProtoReflect.Descriptor instead.
 func (*ReplicateRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{42}
+	return file_messages_actors_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReplicateRecords) GetHeader() *Header {
@@ -3459,7 +3692,7 @@ type ReplicateRecordsReply struct {
 
 func (x *ReplicateRecordsReply) Reset() {
 	*x = ReplicateRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3471,7 +3704,7 @@ func (x *ReplicateRecordsReply) String() string {
 func (*ReplicateRecordsReply) ProtoMessage() {}
 
 func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3484,7 +3717,7 @@ func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecordsReply.ProtoReflect.Descriptor instead.
 func (*ReplicateRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{43}
+	return file_messages_actors_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReplicateRecordsReply) GetHeader() *Header {
@@ -3547,7 +3780,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3559,7 +3792,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3572,7 +3805,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{44}
+	return file_messages_actors_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReportVolumes) GetHeader() *Header {
@@ -3611,7 +3844,7 @@ type ReportVolumesReply struct {
 
 func (x *ReportVolumesReply) Reset() {
 	*x = ReportVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3623,7 +3856,7 @@ func (x *ReportVolumesReply) String() string {
 func (*ReportVolumesReply) ProtoMessage() {}
 
 func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3636,7 +3869,7 @@ func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumesReply.ProtoReflect.Descriptor instead.
 func (*ReportVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{45}
+	return file_messages_actors_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReportVolumesReply) GetHeader() *Header {
@@ -3710,7 +3943,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3722,7 +3955,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3735,7 +3968,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{46}
+	return file_messages_actors_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeReport) GetVolume() uint64 {
@@ -3848,7 +4081,7 @@ type FollowerLag struct {
 
 func (x *FollowerLag) Reset() {
 	*x = FollowerLag{}
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +4093,7 @@ func (x *FollowerLag) String() string {
 func (*FollowerLag) ProtoMessage() {}
 
 func (x *FollowerLag) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +4106,7 @@ func (x *FollowerLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerLag.ProtoReflect.Descriptor instead.
 func (*FollowerLag) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{47}
+	return file_messages_actors_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FollowerLag) GetNode() string {
@@ -3937,7 +4170,7 @@ type CapacityReport struct {
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3949,7 +4182,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3962,7 +4195,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{48}
+	return file_messages_actors_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CapacityReport) GetNode() string {
@@ -4122,7 +4355,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4367,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4380,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{49}
+	return file_messages_actors_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -4167,7 +4400,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4179,7 +4412,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4192,7 +4425,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{50}
+	return file_messages_actors_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -4220,7 +4453,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4232,7 +4465,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4245,7 +4478,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{51}
+	return file_messages_actors_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -4310,7 +4543,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4555,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4568,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{52}
+	return file_messages_actors_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -4386,7 +4619,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +4631,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +4644,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{53}
+	return file_messages_actors_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -4451,7 +4684,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4696,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4709,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{54}
+	return file_messages_actors_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -4560,7 +4793,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4805,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4818,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+	return file_messages_actors_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -4682,7 +4915,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4927,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +4940,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{56}
+	return file_messages_actors_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -4787,7 +5020,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4799,7 +5032,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4812,7 +5045,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{57}
+	return file_messages_actors_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -4864,7 +5097,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4876,7 +5109,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4889,7 +5122,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{58}
+	return file_messages_actors_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -4948,7 +5181,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +5193,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +5206,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{59}
+	return file_messages_actors_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -5017,7 +5250,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5029,7 +5262,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5042,7 +5275,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{60}
+	return file_messages_actors_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -5095,7 +5328,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5107,7 +5340,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5120,7 +5353,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{61}
+	return file_messages_actors_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -5171,7 +5404,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5183,7 +5416,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5196,7 +5429,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{62}
+	return file_messages_actors_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -5248,7 +5481,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5260,7 +5493,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5273,7 +5506,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{63}
+	return file_messages_actors_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -5324,7 +5557,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5336,7 +5569,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5349,7 +5582,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{64}
+	return file_messages_actors_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -5391,7 +5624,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +5636,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +5649,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{65}
+	return file_messages_actors_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -5448,7 +5681,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5460,7 +5693,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5473,7 +5706,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{66}
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -5524,7 +5757,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5536,7 +5769,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5549,7 +5782,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -5601,7 +5834,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5613,7 +5846,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5626,7 +5859,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -5674,7 +5907,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5686,7 +5919,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5699,7 +5932,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -5775,7 +6008,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5787,7 +6020,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5800,7 +6033,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -5825,7 +6058,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5837,7 +6070,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5850,7 +6083,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -5900,7 +6133,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +6145,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +6158,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -5972,7 +6205,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5984,7 +6217,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5997,7 +6230,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -6069,7 +6302,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6081,7 +6314,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6094,7 +6327,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -6197,7 +6430,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6209,7 +6442,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6222,7 +6455,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -6340,7 +6573,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6352,7 +6585,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6365,7 +6598,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -6387,7 +6620,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6632,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6645,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -6454,7 +6687,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6466,7 +6699,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6479,7 +6712,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -6498,7 +6731,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6510,7 +6743,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6523,7 +6756,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 type Heartbeat struct {
@@ -6546,7 +6779,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6558,7 +6791,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6571,7 +6804,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -6670,7 +6903,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6915,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6928,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -6729,7 +6962,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6741,7 +6974,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6754,7 +6987,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -6789,7 +7022,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +7034,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +7047,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -6902,7 +7135,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6914,7 +7147,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6927,7 +7160,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Candidate) GetNode() string {
@@ -6984,7 +7217,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6996,7 +7229,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7009,7 +7242,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -7043,7 +7276,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7055,7 +7288,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7068,7 +7301,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -7089,7 +7322,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7334,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7347,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -7143,7 +7376,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7388,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7401,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -7220,7 +7453,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7232,7 +7465,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7245,7 +7478,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -7348,7 +7581,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7360,7 +7593,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7373,7 +7606,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -7400,7 +7633,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7412,7 +7645,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7425,7 +7658,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -7501,7 +7734,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7513,7 +7746,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7526,7 +7759,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -7557,7 +7790,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7569,7 +7802,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7582,7 +7815,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -7638,7 +7871,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7650,7 +7883,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7663,7 +7896,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -7697,7 +7930,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7709,7 +7942,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7722,7 +7955,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -7748,7 +7981,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7760,7 +7993,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7773,7 +8006,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -7793,7 +8026,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7805,7 +8038,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7818,7 +8051,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -7847,7 +8080,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7859,7 +8092,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7872,7 +8105,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -7913,7 +8146,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7925,7 +8158,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7938,7 +8171,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -8017,7 +8250,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8029,7 +8262,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8042,7 +8275,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -8093,7 +8326,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8105,7 +8338,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8118,7 +8351,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -8160,7 +8393,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8172,7 +8405,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8185,7 +8418,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -8213,7 +8446,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8225,7 +8458,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8238,7 +8471,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -8273,7 +8506,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8285,7 +8518,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8298,7 +8531,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -8334,7 +8567,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8346,7 +8579,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8359,7 +8592,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -8401,7 +8634,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8413,7 +8646,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8426,7 +8659,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -8459,7 +8692,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8471,7 +8704,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8484,7 +8717,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -8506,7 +8739,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8518,7 +8751,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8531,7 +8764,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -8580,7 +8813,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8592,7 +8825,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8605,7 +8838,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -8691,7 +8924,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8703,7 +8936,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8716,7 +8949,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -8767,7 +9000,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8779,7 +9012,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8792,7 +9025,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -8897,7 +9130,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8909,7 +9142,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8922,7 +9155,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -9008,7 +9241,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9020,7 +9253,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9033,7 +9266,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -9076,7 +9309,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9088,7 +9321,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9101,7 +9334,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -9145,7 +9378,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9157,7 +9390,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9170,7 +9403,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -9220,7 +9453,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9465,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9478,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -9288,7 +9521,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9300,7 +9533,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9313,7 +9546,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -9359,7 +9592,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9371,7 +9604,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9384,7 +9617,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -9448,7 +9681,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9460,7 +9693,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9473,7 +9706,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -9515,7 +9748,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9527,7 +9760,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9540,7 +9773,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -9573,7 +9806,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9585,7 +9818,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9598,7 +9831,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -9622,7 +9855,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9634,7 +9867,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9647,7 +9880,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -9706,7 +9939,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9718,7 +9951,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9731,7 +9964,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -9780,7 +10013,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9792,7 +10025,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9805,7 +10038,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -9832,7 +10065,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9844,7 +10077,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9857,7 +10090,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -9889,7 +10122,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9901,7 +10134,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9914,7 +10147,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -9964,7 +10197,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9976,7 +10209,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9989,7 +10222,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -10036,7 +10269,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10048,7 +10281,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10061,7 +10294,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -10132,7 +10365,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10144,7 +10377,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10157,7 +10390,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -10199,7 +10432,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10211,7 +10444,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10224,7 +10457,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -10262,7 +10495,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10274,7 +10507,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10287,7 +10520,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -10337,7 +10570,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10349,7 +10582,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10362,7 +10595,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -10403,7 +10636,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10415,7 +10648,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10428,7 +10661,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -10458,7 +10691,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10470,7 +10703,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10483,7 +10716,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -10523,7 +10756,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10535,7 +10768,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10548,7 +10781,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -10617,7 +10850,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10629,7 +10862,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10642,7 +10875,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -10671,7 +10904,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10683,7 +10916,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10696,7 +10929,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -10736,7 +10969,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10748,7 +10981,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10761,7 +10994,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -10783,7 +11016,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10795,7 +11028,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10808,7 +11041,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -10849,7 +11082,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10861,7 +11094,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10874,7 +11107,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -10903,7 +11136,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10915,7 +11148,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10928,7 +11161,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -10968,7 +11201,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10980,7 +11213,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10993,7 +11226,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -11014,7 +11247,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11026,7 +11259,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11039,7 +11272,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -11077,7 +11310,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11089,7 +11322,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11102,7 +11335,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -11142,7 +11375,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11154,7 +11387,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11167,7 +11400,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -11185,7 +11418,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11197,7 +11430,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11210,7 +11443,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 type SnapshotTaken struct {
@@ -11225,7 +11458,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11237,7 +11470,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11250,7 +11483,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -11295,7 +11528,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11307,7 +11540,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11320,7 +11553,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -11379,7 +11612,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11391,7 +11624,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11404,7 +11637,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -11546,7 +11779,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11558,7 +11791,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11571,7 +11804,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -11615,7 +11848,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11627,7 +11860,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11640,7 +11873,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -11677,7 +11910,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11689,7 +11922,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11702,7 +11935,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -11745,7 +11978,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11757,7 +11990,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11770,7 +12003,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -11809,7 +12042,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11821,7 +12054,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11834,7 +12067,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -11900,7 +12133,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11912,7 +12145,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11925,7 +12158,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -11967,7 +12200,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11979,7 +12212,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11992,7 +12225,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -12028,7 +12261,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12040,7 +12273,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12053,7 +12286,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -12091,7 +12324,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12103,7 +12336,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12116,7 +12349,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -12164,7 +12397,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12176,7 +12409,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12189,7 +12422,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -12215,7 +12448,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12227,7 +12460,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12240,7 +12473,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -12267,7 +12500,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12279,7 +12512,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12292,7 +12525,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -12372,7 +12605,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12384,7 +12617,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12397,7 +12630,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -12452,7 +12685,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12464,7 +12697,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12477,7 +12710,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -12504,7 +12737,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12516,7 +12749,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12529,7 +12762,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -12557,7 +12790,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12569,7 +12802,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12582,7 +12815,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -12627,7 +12860,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12639,7 +12872,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12652,7 +12885,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -12827,7 +13060,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12839,7 +13072,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12852,7 +13085,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -12897,7 +13130,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12909,7 +13142,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12922,7 +13155,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -13100,7 +13333,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13112,7 +13345,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13125,7 +13358,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -13168,7 +13401,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13180,7 +13413,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13193,7 +13426,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -13229,8 +13462,8 @@ type NamedExtent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	Upload        uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"` // 0: a file
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // version id
+	Upload        uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"`   // 0: a file
 	Position      uint64                 `protobuf:"varint,5,opt,name=position,proto3" json:"position,omitempty"`
 	Extent        *Extent                `protobuf:"bytes,6,opt,name=extent,proto3" json:"extent,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -13239,7 +13472,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13251,7 +13484,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13264,7 +13497,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -13321,7 +13554,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13333,7 +13566,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13346,7 +13579,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -13376,7 +13609,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13388,7 +13621,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13401,7 +13634,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -13456,7 +13689,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13468,7 +13701,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13481,7 +13714,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -13533,7 +13766,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13545,7 +13778,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13791,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -13611,13 +13844,14 @@ type AffectedFile struct {
 	SizeBytes     uint64                 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	State         ContentState           `protobuf:"varint,5,opt,name=state,proto3,enum=tiercel.v1.ContentState" json:"state,omitempty"` // of the worst piece
 	Volumes       []uint64               `protobuf:"varint,6,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                   // that hold such pieces, by id
+	Old           bool                   `protobuf:"varint,7,opt,name=old,proto3" json:"old,omitempty"`                                  // an old version, not the current file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13629,7 +13863,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13642,7 +13876,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -13687,6 +13921,13 @@ func (x *AffectedFile) GetVolumes() []uint64 {
 	return nil
 }
 
+func (x *AffectedFile) GetOld() bool {
+	if x != nil {
+		return x.Old
+	}
+	return false
+}
+
 // What a licence allows, as it stands at a moment.
 type LicenseInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13703,7 +13944,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13715,7 +13956,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13728,7 +13969,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -13793,7 +14034,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13805,7 +14046,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13818,7 +14059,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -13868,7 +14109,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13880,7 +14121,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13893,7 +14134,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -13928,7 +14169,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13940,7 +14181,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13953,7 +14194,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -14085,16 +14326,23 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\x97\x01\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xaa\x01\n" +
+	"\fEditVersions\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12/\n" +
+	"\x04rule\x18\x02 \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\x04rule\x125\n" +
+	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversionB\x06\n" +
+	"\x04kind\"\x97\x01\n" +
 	"\rMutationReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x121\n" +
-	"\x06result\x18\x03 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\"\x81\x01\n" +
+	"\x06result\x18\x03 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\"\xa0\x01\n" +
 	"\x04Stat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12!\n" +
-	"\fwith_volumes\x18\x04 \x01(\bR\vwithVolumes\"\xa2\x03\n" +
+	"\fwith_volumes\x18\x04 \x01(\bR\vwithVolumes\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x05 \x01(\x04R\tversionId\"\xa2\x03\n" +
 	"\tStatReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12%\n" +
@@ -14108,41 +14356,60 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\tunchecked\x18\t \x01(\bR\tunchecked\x12#\n" +
 	"\rcopies_wanted\x18\n" +
 	" \x01(\rR\fcopiesWanted\x12\x12\n" +
-	"\x04away\x18\v \x03(\tR\x04away\"\x96\x01\n" +
+	"\x04away\x18\v \x03(\tR\x04away\"\xb5\x01\n" +
 	"\fReadManifest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x14\n" +
-	"\x05first\x18\x05 \x01(\x04R\x05first\"\xf9\x01\n" +
+	"\x05first\x18\x05 \x01(\x04R\x05first\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x06 \x01(\x04R\tversionId\"\xf9\x01\n" +
 	"\x11ReadManifestReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
 	"\aextents\x18\x03 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
-	"\x04away\x18\x06 \x03(\tR\x04away\"\xac\x01\n" +
+	"\x04away\x18\x06 \x03(\tR\x04away\"\xf1\x02\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tdelimiter\x18\x04 \x01(\tR\tdelimiter\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x14\n" +
-	"\x05after\x18\x06 \x01(\tR\x05after\"\xdc\x01\n" +
+	"\x05after\x18\x06 \x01(\tR\x05after\x12#\n" +
+	"\x02of\x18\a \x01(\x0e2\x13.tiercel.v1.List.OfR\x02of\x12#\n" +
+	"\rafter_version\x18\b \x01(\x04R\fafterVersion\x12\x1c\n" +
+	"\n" +
+	"at_unix_us\x18\t \x01(\x03R\batUnixUs\x12%\n" +
+	"\x0edirectory_file\x18\n" +
+	" \x01(\tR\rdirectoryFile\"4\n" +
+	"\x02Of\x12\t\n" +
+	"\x05FILES\x10\x00\x12\f\n" +
+	"\bVERSIONS\x10\x01\x12\n" +
+	"\n" +
+	"\x06MOMENT\x10\x02\x12\t\n" +
+	"\x05RULES\x10\x03\"\xce\x02\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
 	"\x05files\x18\x03 \x03(\v2\x16.tiercel.v1.ListedFileR\x05files\x12\x1a\n" +
 	"\bprefixes\x18\x04 \x03(\tR\bprefixes\x12\x12\n" +
 	"\x04next\x18\x05 \x01(\tR\x04next\x12\x1c\n" +
-	"\tunchecked\x18\x06 \x01(\bR\tunchecked\"G\n" +
+	"\tunchecked\x18\x06 \x01(\bR\tunchecked\x12!\n" +
+	"\fnext_version\x18\a \x01(\x04R\vnextVersion\x12\x1c\n" +
+	"\n" +
+	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x12/\n" +
+	"\x05rules\x18\t \x03(\v2\x19.tiercel.v1.VersioningRowR\x05rules\"_\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
-	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\"g\n" +
+	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12\x16\n" +
+	"\x06newest\x18\x03 \x01(\bR\x06newest\"g\n" +
 	"\rClusterStatus\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
-	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\"\xab\x06\n" +
+	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\"\xd3\x06\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -14166,7 +14433,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"conf_state\x18\x12 \x01(\fR\tconfState\x12&\n" +
 	"\x04jobs\x18\x14 \x03(\v2\x12.tiercel.v1.JobRowR\x04jobs\x12)\n" +
 	"\x05tiers\x18\x15 \x03(\v2\x13.tiercel.v1.TierUseR\x05tiers\x121\n" +
-	"\alicense\x187 \x01(\v2\x17.tiercel.v1.LicenseInfoR\alicense\x12\x1d\n" +
+	"\alicense\x187 \x01(\v2\x17.tiercel.v1.LicenseInfoR\alicense\x12&\n" +
+	"\x0fexpire_after_ms\x18= \x01(\x04R\rexpireAfterMs\x12\x1d\n" +
 	"\n" +
 	"removed_at\x18< \x01(\x04R\tremovedAtJ\x04\b\x10\x10\x11J\x04\b\x13\x10\x14\"X\n" +
 	"\aTierUse\x12\x12\n" +
@@ -15199,7 +15467,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x05files\x18\x03 \x03(\v2\x18.tiercel.v1.AffectedFileR\x05files\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\tR\x04next\x12\x16\n" +
 	"\x06within\x18\x05 \x01(\bR\x06within\x12\x1c\n" +
-	"\tunchecked\x18\x06 \x01(\bR\tunchecked\"\xbd\x01\n" +
+	"\tunchecked\x18\x06 \x01(\bR\tunchecked\"\xcf\x01\n" +
 	"\fAffectedFile\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
@@ -15207,7 +15475,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x04R\tsizeBytes\x12.\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x18.tiercel.v1.ContentStateR\x05state\x12\x18\n" +
-	"\avolumes\x18\x06 \x03(\x04R\avolumes\"\xfa\x01\n" +
+	"\avolumes\x18\x06 \x03(\x04R\avolumes\x12\x10\n" +
+	"\x03old\x18\a \x01(\bR\x03old\"\xfa\x01\n" +
 	"\vLicenseInfo\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\tR\x05level\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x120\n" +
@@ -15249,502 +15518,512 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 	return file_messages_actors_proto_rawDescData
 }
 
-var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
+var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 184)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
-	(*Envelope)(nil),                 // 1: tiercel.v1.Envelope
-	(*BulkFrame)(nil),                // 2: tiercel.v1.BulkFrame
-	(*Header)(nil),                   // 3: tiercel.v1.Header
-	(*Error)(nil),                    // 4: tiercel.v1.Error
-	(*Put)(nil),                      // 5: tiercel.v1.Put
-	(*PutReply)(nil),                 // 6: tiercel.v1.PutReply
-	(*PutBatch)(nil),                 // 7: tiercel.v1.PutBatch
-	(*PutBatchReply)(nil),            // 8: tiercel.v1.PutBatchReply
-	(*OpenUpload)(nil),               // 9: tiercel.v1.OpenUpload
-	(*OpenUploadReply)(nil),          // 10: tiercel.v1.OpenUploadReply
-	(*UploadPart)(nil),               // 11: tiercel.v1.UploadPart
-	(*UploadPartReply)(nil),          // 12: tiercel.v1.UploadPartReply
-	(*FinishUpload)(nil),             // 13: tiercel.v1.FinishUpload
-	(*DropUpload)(nil),               // 14: tiercel.v1.DropUpload
-	(*Delete)(nil),                   // 15: tiercel.v1.Delete
-	(*Move)(nil),                     // 16: tiercel.v1.Move
-	(*Compose)(nil),                  // 17: tiercel.v1.Compose
-	(*MutationReply)(nil),            // 18: tiercel.v1.MutationReply
-	(*Stat)(nil),                     // 19: tiercel.v1.Stat
-	(*StatReply)(nil),                // 20: tiercel.v1.StatReply
-	(*ReadManifest)(nil),             // 21: tiercel.v1.ReadManifest
-	(*ReadManifestReply)(nil),        // 22: tiercel.v1.ReadManifestReply
-	(*List)(nil),                     // 23: tiercel.v1.List
-	(*ListReply)(nil),                // 24: tiercel.v1.ListReply
-	(*ListedFile)(nil),               // 25: tiercel.v1.ListedFile
-	(*ClusterStatus)(nil),            // 26: tiercel.v1.ClusterStatus
-	(*ClusterStatusReply)(nil),       // 27: tiercel.v1.ClusterStatusReply
-	(*TierUse)(nil),                  // 28: tiercel.v1.TierUse
-	(*Begin)(nil),                    // 29: tiercel.v1.Begin
-	(*BeginItem)(nil),                // 30: tiercel.v1.BeginItem
-	(*BeginReply)(nil),               // 31: tiercel.v1.BeginReply
-	(*BeginGrant)(nil),               // 32: tiercel.v1.BeginGrant
-	(*ReleaseQuota)(nil),             // 33: tiercel.v1.ReleaseQuota
-	(*Commit)(nil),                   // 34: tiercel.v1.Commit
-	(*CommitReply)(nil),              // 35: tiercel.v1.CommitReply
-	(*CommitOutcome)(nil),            // 36: tiercel.v1.CommitOutcome
-	(*MasterReady)(nil),              // 37: tiercel.v1.MasterReady
-	(*Peer)(nil),                     // 38: tiercel.v1.Peer
-	(*AppendRecords)(nil),            // 39: tiercel.v1.AppendRecords
-	(*AppendItem)(nil),               // 40: tiercel.v1.AppendItem
-	(*AppendRecordsReply)(nil),       // 41: tiercel.v1.AppendRecordsReply
-	(*AppendedItem)(nil),             // 42: tiercel.v1.AppendedItem
-	(*ReplicateRecords)(nil),         // 43: tiercel.v1.ReplicateRecords
-	(*ReplicateRecordsReply)(nil),    // 44: tiercel.v1.ReplicateRecordsReply
-	(*ReportVolumes)(nil),            // 45: tiercel.v1.ReportVolumes
-	(*ReportVolumesReply)(nil),       // 46: tiercel.v1.ReportVolumesReply
-	(*VolumeReport)(nil),             // 47: tiercel.v1.VolumeReport
-	(*FollowerLag)(nil),              // 48: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),           // 49: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),                // 50: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),              // 51: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),               // 52: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),          // 53: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),              // 54: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),         // 55: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),             // 56: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),        // 57: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),               // 58: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),          // 59: tiercel.v1.ReadVolumeReply
-	(*AskBandwidth)(nil),             // 60: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 61: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 62: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 63: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 64: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 65: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 66: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 67: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 68: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 69: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 70: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 71: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 72: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 73: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 74: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 75: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 76: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 77: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 78: tiercel.v1.IAmHere
-	(*DiscoveredPeers)(nil),          // 79: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 80: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 81: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 82: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 83: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 84: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 85: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 86: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 87: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 88: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 89: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 90: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 91: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 92: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 93: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 94: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 95: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 96: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 97: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 98: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 99: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 100: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 101: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 102: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 103: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 104: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 105: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 106: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 107: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 108: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 109: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 110: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 111: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 112: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 113: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 114: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 115: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 116: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 117: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 118: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 119: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 120: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 121: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 122: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 123: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 124: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 125: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 126: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 127: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 128: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 129: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 130: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 131: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 132: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 133: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 134: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 135: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 136: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 137: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 138: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 139: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 140: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 141: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 142: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 143: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 144: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 145: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 146: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 147: tiercel.v1.TakeSnapshot
-	(*SnapshotTaken)(nil),            // 148: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 149: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 150: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 151: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 152: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 153: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 154: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 155: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 156: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 157: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 158: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 159: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 160: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 161: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 162: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 163: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 164: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 165: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 166: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 167: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 168: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 169: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 170: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 171: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 172: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 173: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil),     // 174: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 175: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 176: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 177: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 178: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 179: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 180: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 181: tiercel.v1.InstallLicenseReply
-	nil,                              // 182: tiercel.v1.Error.DetailsEntry
-	nil,                              // 183: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 184: tiercel.v1.FileAttributes
-	(*CommandResult)(nil),            // 185: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 186: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 187: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 188: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 189: tiercel.v1.ComposeFile
-	(*Extent)(nil),                   // 190: tiercel.v1.Extent
-	(*ClusterRow)(nil),               // 191: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 192: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 193: tiercel.v1.WorkerRow
-	(*JobRow)(nil),                   // 194: tiercel.v1.JobRow
-	(*Command)(nil),                  // 195: tiercel.v1.Command
-	(*Settings)(nil),                 // 196: tiercel.v1.Settings
-	(JobKind)(0),                     // 197: tiercel.v1.JobKind
-	(JobState)(0),                    // 198: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 199: tiercel.v1.TierRow
-	(*LicenseRow)(nil),               // 200: tiercel.v1.LicenseRow
+	(List_Of)(0),                     // 1: tiercel.v1.List.Of
+	(*Envelope)(nil),                 // 2: tiercel.v1.Envelope
+	(*BulkFrame)(nil),                // 3: tiercel.v1.BulkFrame
+	(*Header)(nil),                   // 4: tiercel.v1.Header
+	(*Error)(nil),                    // 5: tiercel.v1.Error
+	(*Put)(nil),                      // 6: tiercel.v1.Put
+	(*PutReply)(nil),                 // 7: tiercel.v1.PutReply
+	(*PutBatch)(nil),                 // 8: tiercel.v1.PutBatch
+	(*PutBatchReply)(nil),            // 9: tiercel.v1.PutBatchReply
+	(*OpenUpload)(nil),               // 10: tiercel.v1.OpenUpload
+	(*OpenUploadReply)(nil),          // 11: tiercel.v1.OpenUploadReply
+	(*UploadPart)(nil),               // 12: tiercel.v1.UploadPart
+	(*UploadPartReply)(nil),          // 13: tiercel.v1.UploadPartReply
+	(*FinishUpload)(nil),             // 14: tiercel.v1.FinishUpload
+	(*DropUpload)(nil),               // 15: tiercel.v1.DropUpload
+	(*Delete)(nil),                   // 16: tiercel.v1.Delete
+	(*Move)(nil),                     // 17: tiercel.v1.Move
+	(*Compose)(nil),                  // 18: tiercel.v1.Compose
+	(*EditVersions)(nil),             // 19: tiercel.v1.EditVersions
+	(*MutationReply)(nil),            // 20: tiercel.v1.MutationReply
+	(*Stat)(nil),                     // 21: tiercel.v1.Stat
+	(*StatReply)(nil),                // 22: tiercel.v1.StatReply
+	(*ReadManifest)(nil),             // 23: tiercel.v1.ReadManifest
+	(*ReadManifestReply)(nil),        // 24: tiercel.v1.ReadManifestReply
+	(*List)(nil),                     // 25: tiercel.v1.List
+	(*ListReply)(nil),                // 26: tiercel.v1.ListReply
+	(*ListedFile)(nil),               // 27: tiercel.v1.ListedFile
+	(*ClusterStatus)(nil),            // 28: tiercel.v1.ClusterStatus
+	(*ClusterStatusReply)(nil),       // 29: tiercel.v1.ClusterStatusReply
+	(*TierUse)(nil),                  // 30: tiercel.v1.TierUse
+	(*Begin)(nil),                    // 31: tiercel.v1.Begin
+	(*BeginItem)(nil),                // 32: tiercel.v1.BeginItem
+	(*BeginReply)(nil),               // 33: tiercel.v1.BeginReply
+	(*BeginGrant)(nil),               // 34: tiercel.v1.BeginGrant
+	(*ReleaseQuota)(nil),             // 35: tiercel.v1.ReleaseQuota
+	(*Commit)(nil),                   // 36: tiercel.v1.Commit
+	(*CommitReply)(nil),              // 37: tiercel.v1.CommitReply
+	(*CommitOutcome)(nil),            // 38: tiercel.v1.CommitOutcome
+	(*MasterReady)(nil),              // 39: tiercel.v1.MasterReady
+	(*Peer)(nil),                     // 40: tiercel.v1.Peer
+	(*AppendRecords)(nil),            // 41: tiercel.v1.AppendRecords
+	(*AppendItem)(nil),               // 42: tiercel.v1.AppendItem
+	(*AppendRecordsReply)(nil),       // 43: tiercel.v1.AppendRecordsReply
+	(*AppendedItem)(nil),             // 44: tiercel.v1.AppendedItem
+	(*ReplicateRecords)(nil),         // 45: tiercel.v1.ReplicateRecords
+	(*ReplicateRecordsReply)(nil),    // 46: tiercel.v1.ReplicateRecordsReply
+	(*ReportVolumes)(nil),            // 47: tiercel.v1.ReportVolumes
+	(*ReportVolumesReply)(nil),       // 48: tiercel.v1.ReportVolumesReply
+	(*VolumeReport)(nil),             // 49: tiercel.v1.VolumeReport
+	(*FollowerLag)(nil),              // 50: tiercel.v1.FollowerLag
+	(*CapacityReport)(nil),           // 51: tiercel.v1.CapacityReport
+	(*SlowDisks)(nil),                // 52: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),              // 53: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),               // 54: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),          // 55: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),              // 56: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),         // 57: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),             // 58: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),        // 59: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),               // 60: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),          // 61: tiercel.v1.ReadVolumeReply
+	(*AskBandwidth)(nil),             // 62: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 63: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 64: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 65: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 66: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 67: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 68: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 69: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 70: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 71: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 72: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 73: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 74: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 75: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 76: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 77: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 78: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 79: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 80: tiercel.v1.IAmHere
+	(*DiscoveredPeers)(nil),          // 81: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 82: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 83: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 84: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 85: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 86: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 87: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 88: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 89: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 90: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 91: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 92: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 93: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 94: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 95: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 96: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 97: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 98: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 99: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 100: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 101: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 102: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 103: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 104: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 105: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 106: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 107: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 108: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 109: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 110: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 111: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 112: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 113: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 114: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 115: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 116: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 117: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 118: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 119: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 120: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 121: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 122: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 123: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 124: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 125: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 126: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 127: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 128: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 129: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 130: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 131: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 132: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 133: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 134: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 135: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 136: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 137: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 138: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 139: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 140: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 141: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 142: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 143: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 144: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 145: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 146: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 147: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 148: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 149: tiercel.v1.TakeSnapshot
+	(*SnapshotTaken)(nil),            // 150: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 151: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 152: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 153: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 154: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 155: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 156: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 157: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 158: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 159: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 160: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 161: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 162: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 163: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 164: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 165: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 166: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 167: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 168: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 169: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 170: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 171: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 172: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 173: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 174: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 175: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil),     // 176: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 177: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 178: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 179: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 180: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 181: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 182: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 183: tiercel.v1.InstallLicenseReply
+	nil,                              // 184: tiercel.v1.Error.DetailsEntry
+	nil,                              // 185: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 186: tiercel.v1.FileAttributes
+	(*CommandResult)(nil),            // 187: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 188: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 189: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 190: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 191: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 192: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 193: tiercel.v1.ChangeVersion
+	(*Extent)(nil),                   // 194: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 195: tiercel.v1.VersioningRow
+	(*ClusterRow)(nil),               // 196: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 197: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 198: tiercel.v1.WorkerRow
+	(*JobRow)(nil),                   // 199: tiercel.v1.JobRow
+	(*Command)(nil),                  // 200: tiercel.v1.Command
+	(*Settings)(nil),                 // 201: tiercel.v1.Settings
+	(JobKind)(0),                     // 202: tiercel.v1.JobKind
+	(JobState)(0),                    // 203: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 204: tiercel.v1.TierRow
+	(*LicenseRow)(nil),               // 205: tiercel.v1.LicenseRow
 }
 var file_messages_actors_proto_depIdxs = []int32{
-	1,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
-	182, // 1: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
-	3,   // 2: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	184, // 3: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	3,   // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
-	4,   // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	185, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	186, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	187, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	3,   // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
-	5,   // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	3,   // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	4,   // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
-	6,   // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	3,   // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	184, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	3,   // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	4,   // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	3,   // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	3,   // 19: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	4,   // 20: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	3,   // 21: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	184, // 22: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	3,   // 23: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	3,   // 24: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	188, // 25: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	3,   // 26: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	3,   // 27: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	189, // 28: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	3,   // 29: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	4,   // 30: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	185, // 31: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	3,   // 32: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	3,   // 33: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	4,   // 34: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	186, // 35: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	187, // 36: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
-	3,   // 37: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	3,   // 38: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	4,   // 39: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	190, // 40: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	187, // 41: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	3,   // 42: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	3,   // 43: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	4,   // 44: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	25,  // 45: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	186, // 46: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	3,   // 47: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	3,   // 48: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	4,   // 49: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	191, // 50: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	192, // 51: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	187, // 52: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	193, // 53: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	49,  // 54: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	194, // 55: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	28,  // 56: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	178, // 57: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	3,   // 58: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
-	30,  // 59: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	3,   // 60: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	32,  // 61: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	4,   // 62: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	3,   // 63: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	195, // 64: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	3,   // 65: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	36,  // 66: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	185, // 67: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	191, // 68: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	49,  // 69: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
-	38,  // 70: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	3,   // 71: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
-	40,  // 72: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	3,   // 73: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	42,  // 74: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	4,   // 75: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	190, // 76: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	3,   // 77: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
-	40,  // 78: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
-	3,   // 79: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
-	4,   // 80: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	3,   // 81: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	3,   // 82: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	47,  // 83: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	49,  // 84: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	4,   // 85: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	48,  // 86: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	3,   // 87: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	3,   // 88: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	4,   // 89: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	3,   // 90: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	3,   // 91: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	4,   // 92: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	3,   // 93: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	3,   // 94: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	4,   // 95: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	3,   // 96: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	3,   // 97: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	4,   // 98: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	3,   // 99: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	3,   // 100: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	4,   // 101: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	3,   // 102: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	3,   // 103: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	4,   // 104: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	3,   // 105: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	3,   // 106: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	4,   // 107: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	3,   // 108: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	3,   // 109: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	4,   // 110: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	196, // 111: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	3,   // 112: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	190, // 113: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	3,   // 114: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	4,   // 115: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	3,   // 116: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	193, // 117: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	3,   // 118: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	4,   // 119: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	38,  // 120: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	3,   // 121: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	3,   // 122: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	3,   // 123: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	49,  // 124: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	193, // 125: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	83,  // 126: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	83,  // 127: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	3,   // 128: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	4,   // 129: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	85,  // 130: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	38,  // 131: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	183, // 132: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	85,  // 133: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	3,   // 134: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	3,   // 135: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	4,   // 136: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	90,  // 137: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	193, // 138: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	49,  // 139: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	187, // 140: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	3,   // 141: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	3,   // 142: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	4,   // 143: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	85,  // 144: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	3,   // 145: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	3,   // 146: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	4,   // 147: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	3,   // 148: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	3,   // 149: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	4,   // 150: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	3,   // 151: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	3,   // 152: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	4,   // 153: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	3,   // 154: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	3,   // 155: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	4,   // 156: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	106, // 157: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	101, // 158: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	3,   // 159: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	3,   // 160: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	3,   // 161: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	197, // 162: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	3,   // 163: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	4,   // 164: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	106, // 165: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	194, // 166: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	101, // 167: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	3,   // 168: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	198, // 169: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	3,   // 170: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	3,   // 171: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	4,   // 172: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	110, // 173: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	48,  // 174: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	3,   // 175: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	3,   // 176: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	4,   // 177: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	113, // 178: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	187, // 179: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	3,   // 180: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	199, // 181: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	3,   // 182: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	196, // 183: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	3,   // 184: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	4,   // 185: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	191, // 186: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	3,   // 187: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	3,   // 188: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	4,   // 189: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	119, // 190: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	3,   // 191: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	3,   // 192: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	4,   // 193: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	119, // 194: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	3,   // 195: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	3,   // 196: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	4,   // 197: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	124, // 198: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	3,   // 199: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	3,   // 200: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	3,   // 201: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	128, // 202: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	3,   // 203: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	4,   // 204: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	130, // 205: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	131, // 206: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	3,   // 207: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	3,   // 208: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	4,   // 209: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	134, // 210: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	192, // 211: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	3,   // 212: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	3,   // 213: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	4,   // 214: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	124, // 215: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	3,   // 216: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	195, // 217: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	3,   // 218: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	4,   // 219: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	3,   // 220: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	3,   // 221: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	4,   // 222: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	142, // 223: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	36,  // 224: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	195, // 225: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	4,   // 226: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	38,  // 227: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	3,   // 228: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	3,   // 229: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	4,   // 230: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	4,   // 231: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	4,   // 232: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	3,   // 233: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	3,   // 234: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	4,   // 235: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	3,   // 236: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	3,   // 237: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	163, // 238: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	3,   // 239: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	3,   // 240: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	4,   // 241: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	3,   // 242: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	167, // 243: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	19,  // 244: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	21,  // 245: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	23,  // 246: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	26,  // 247: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	170, // 248: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	173, // 249: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	127, // 250: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	132, // 251: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	135, // 252: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	175, // 253: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	3,   // 254: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	169, // 255: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	20,  // 256: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	22,  // 257: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	24,  // 258: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	27,  // 259: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	171, // 260: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	174, // 261: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	129, // 262: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	133, // 263: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	136, // 264: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	176, // 265: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	3,   // 266: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	3,   // 267: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	4,   // 268: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	172, // 269: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	190, // 270: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	3,   // 271: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	3,   // 272: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	4,   // 273: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	187, // 274: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	3,   // 275: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	3,   // 276: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	4,   // 277: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	177, // 278: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 279: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	200, // 280: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	179, // 281: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	3,   // 282: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	3,   // 283: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	4,   // 284: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	285, // [285:285] is the sub-list for method output_type
-	285, // [285:285] is the sub-list for method input_type
-	285, // [285:285] is the sub-list for extension type_name
-	285, // [285:285] is the sub-list for extension extendee
-	0,   // [0:285] is the sub-list for field type_name
+	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
+	184, // 1: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	4,   // 2: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
+	186, // 3: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
+	5,   // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
+	187, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	188, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	189, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	6,   // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
+	4,   // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	5,   // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	7,   // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
+	4,   // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	186, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	5,   // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	4,   // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	4,   // 19: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	5,   // 20: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	4,   // 21: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	186, // 22: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 23: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	4,   // 24: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	190, // 25: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	4,   // 26: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	4,   // 27: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	191, // 28: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	4,   // 29: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	192, // 30: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	193, // 31: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	4,   // 32: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	5,   // 33: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	187, // 34: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	4,   // 35: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	4,   // 36: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	5,   // 37: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	188, // 38: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	189, // 39: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 40: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	4,   // 41: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	5,   // 42: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	194, // 43: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	189, // 44: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 45: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 46: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	4,   // 47: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	5,   // 48: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	27,  // 49: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	195, // 50: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	188, // 51: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	4,   // 52: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	4,   // 53: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	5,   // 54: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	196, // 55: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	197, // 56: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	189, // 57: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	198, // 58: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	51,  // 59: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	199, // 60: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	30,  // 61: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	180, // 62: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	4,   // 63: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	32,  // 64: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
+	4,   // 65: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	34,  // 66: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	5,   // 67: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	4,   // 68: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	200, // 69: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	4,   // 70: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	38,  // 71: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	187, // 72: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	196, // 73: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	51,  // 74: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	40,  // 75: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
+	4,   // 76: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	42,  // 77: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 78: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	44,  // 79: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	5,   // 80: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	194, // 81: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	4,   // 82: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
+	42,  // 83: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 84: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
+	5,   // 85: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
+	4,   // 86: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 87: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	49,  // 88: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	51,  // 89: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	5,   // 90: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	50,  // 91: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 92: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 93: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 94: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 95: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 96: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 97: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 98: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 99: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 100: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 101: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 102: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 103: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 104: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 105: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	5,   // 106: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 107: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 108: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	5,   // 109: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 110: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 111: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	5,   // 112: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 113: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 114: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	5,   // 115: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	201, // 116: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 117: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	194, // 118: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 119: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	5,   // 120: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 121: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	198, // 122: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 123: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	5,   // 124: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	40,  // 125: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 126: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 127: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 128: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	51,  // 129: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	198, // 130: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	85,  // 131: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	85,  // 132: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 133: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	5,   // 134: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	87,  // 135: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	40,  // 136: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	185, // 137: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	87,  // 138: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 139: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 140: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	5,   // 141: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	92,  // 142: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	198, // 143: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	51,  // 144: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	189, // 145: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 146: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 147: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	5,   // 148: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	87,  // 149: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 150: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 151: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	5,   // 152: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 153: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 154: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	5,   // 155: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 156: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 157: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	5,   // 158: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 159: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 160: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	5,   // 161: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	108, // 162: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	103, // 163: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 164: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 165: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 166: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	202, // 167: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 168: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	5,   // 169: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	108, // 170: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	199, // 171: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	103, // 172: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 173: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	203, // 174: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 175: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 176: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	5,   // 177: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	112, // 178: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	50,  // 179: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 180: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 181: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	5,   // 182: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	115, // 183: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	189, // 184: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 185: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	204, // 186: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 187: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	201, // 188: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 189: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	5,   // 190: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	196, // 191: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 192: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 193: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	5,   // 194: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	121, // 195: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	4,   // 196: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	4,   // 197: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	5,   // 198: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	121, // 199: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 200: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 201: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	5,   // 202: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	126, // 203: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 204: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 205: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 206: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	130, // 207: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 208: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	5,   // 209: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	132, // 210: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	133, // 211: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 212: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 213: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	5,   // 214: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	136, // 215: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	197, // 216: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 217: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 218: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	5,   // 219: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	126, // 220: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 221: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	200, // 222: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 223: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	5,   // 224: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 225: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 226: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	5,   // 227: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	144, // 228: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	38,  // 229: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	200, // 230: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	5,   // 231: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	40,  // 232: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 233: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 234: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	5,   // 235: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	5,   // 236: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	5,   // 237: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 238: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 239: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	5,   // 240: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 241: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 242: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	165, // 243: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 244: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 245: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	5,   // 246: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 247: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	169, // 248: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	21,  // 249: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	23,  // 250: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	25,  // 251: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	28,  // 252: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	172, // 253: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	175, // 254: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	129, // 255: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	134, // 256: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	137, // 257: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	177, // 258: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	4,   // 259: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	171, // 260: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	22,  // 261: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	24,  // 262: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	26,  // 263: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	29,  // 264: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	173, // 265: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	176, // 266: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	131, // 267: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	135, // 268: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	138, // 269: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	178, // 270: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	4,   // 271: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 272: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	5,   // 273: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	174, // 274: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	194, // 275: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 276: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 277: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	5,   // 278: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	189, // 279: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 280: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 281: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	5,   // 282: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	179, // 283: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 284: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	205, // 285: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	181, // 286: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	4,   // 287: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 288: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	5,   // 289: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	290, // [290:290] is the sub-list for method output_type
+	290, // [290:290] is the sub-list for method input_type
+	290, // [290:290] is the sub-list for extension type_name
+	290, // [290:290] is the sub-list for extension extendee
+	0,   // [0:290] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -15755,7 +16034,11 @@ func file_messages_actors_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_commands_proto_init()
-	file_messages_actors_proto_msgTypes[166].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[17].OneofWrappers = []any{
+		(*EditVersions_Rule)(nil),
+		(*EditVersions_Version)(nil),
+	}
+	file_messages_actors_proto_msgTypes[167].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -15767,7 +16050,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_SurveyUsage)(nil),
 		(*LookupItem_FindAffected)(nil),
 	}
-	file_messages_actors_proto_msgTypes[168].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[169].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -15784,8 +16067,8 @@ func file_messages_actors_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   183,
+			NumEnums:      2,
+			NumMessages:   184,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -24,6 +24,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ChangeVersion_Action int32
+
+const (
+	ChangeVersion_ACTION_UNSPECIFIED ChangeVersion_Action = 0
+	ChangeVersion_DELETE             ChangeVersion_Action = 1 // for good. If it was the newest, the one before it becomes current
+	ChangeVersion_RESTORE            ChangeVersion_Action = 2 // its content and attributes become a new current version; no bytes are copied
+	ChangeVersion_SET_META           ChangeVersion_Action = 3 // sets one hidden entry of its metadata; an empty value removes the entry
+)
+
+// Enum value maps for ChangeVersion_Action.
+var (
+	ChangeVersion_Action_name = map[int32]string{
+		0: "ACTION_UNSPECIFIED",
+		1: "DELETE",
+		2: "RESTORE",
+		3: "SET_META",
+	}
+	ChangeVersion_Action_value = map[string]int32{
+		"ACTION_UNSPECIFIED": 0,
+		"DELETE":             1,
+		"RESTORE":            2,
+		"SET_META":           3,
+	}
+)
+
+func (x ChangeVersion_Action) Enum() *ChangeVersion_Action {
+	p := new(ChangeVersion_Action)
+	*p = x
+	return p
+}
+
+func (x ChangeVersion_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeVersion_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_commands_proto_enumTypes[0].Descriptor()
+}
+
+func (ChangeVersion_Action) Type() protoreflect.EnumType {
+	return &file_messages_commands_proto_enumTypes[0]
+}
+
+func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeVersion_Action.Descriptor instead.
+func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{12, 0}
+}
+
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who asked, so that the proposer finds the result again. Not part of the state.
@@ -79,6 +131,9 @@ type Command struct {
 	//	*Command_KeepMaster
 	//	*Command_RaiseVersion
 	//	*Command_ComposeFile
+	//	*Command_SetVersioning
+	//	*Command_ChangeVersion
+	//	*Command_Expire
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -546,6 +601,33 @@ func (x *Command) GetComposeFile() *ComposeFile {
 	return nil
 }
 
+func (x *Command) GetSetVersioning() *SetVersioning {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetVersioning); ok {
+			return x.SetVersioning
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetChangeVersion() *ChangeVersion {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeVersion); ok {
+			return x.ChangeVersion
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetExpire() *Expire {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Expire); ok {
+			return x.Expire
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -714,6 +796,18 @@ type Command_ComposeFile struct {
 	ComposeFile *ComposeFile `protobuf:"bytes,70,opt,name=compose_file,json=composeFile,proto3,oneof"`
 }
 
+type Command_SetVersioning struct {
+	SetVersioning *SetVersioning `protobuf:"bytes,71,opt,name=set_versioning,json=setVersioning,proto3,oneof"`
+}
+
+type Command_ChangeVersion struct {
+	ChangeVersion *ChangeVersion `protobuf:"bytes,72,opt,name=change_version,json=changeVersion,proto3,oneof"`
+}
+
+type Command_Expire struct {
+	Expire *Expire `protobuf:"bytes,73,opt,name=expire,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -795,6 +889,12 @@ func (*Command_KeepMaster) isCommand_Kind() {}
 func (*Command_RaiseVersion) isCommand_Kind() {}
 
 func (*Command_ComposeFile) isCommand_Kind() {}
+
+func (*Command_SetVersioning) isCommand_Kind() {}
+
+func (*Command_ChangeVersion) isCommand_Kind() {}
+
+func (*Command_Expire) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -959,6 +1059,10 @@ type Conditions struct {
 	// Of a copy: the file of the same tenant whose content this is, which must still be at this version.
 	Source        string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	SourceVersion uint64 `protobuf:"varint,5,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
+	// The write has the content of the file that it replaces, in another tier. It leaves no old version.
+	SameContent bool `protobuf:"varint,6,opt,name=same_content,json=sameContent,proto3" json:"same_content,omitempty"`
+	// Of a delete in a versioned directory: it leaves a delete marker even if there is no file, as in S3.
+	MarkMissing   bool `protobuf:"varint,7,opt,name=mark_missing,json=markMissing,proto3" json:"mark_missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1026,6 +1130,20 @@ func (x *Conditions) GetSourceVersion() uint64 {
 		return x.SourceVersion
 	}
 	return 0
+}
+
+func (x *Conditions) GetSameContent() bool {
+	if x != nil {
+		return x.SameContent
+	}
+	return false
+}
+
+func (x *Conditions) GetMarkMissing() bool {
+	if x != nil {
+		return x.MarkMissing
+	}
+	return false
 }
 
 type FileAttributes struct {
@@ -1385,7 +1503,8 @@ func (x *MoveFile) GetOverwrite() bool {
 }
 
 // Makes a file of the content of others of its tenant, in their order, without copying anything. They are
-// gone then. One of them may be the file itself, which so gets other attributes.
+// gone then. One of them may be the file itself, which so gets other attributes. If the source in its conditions is
+// the record of a multipart upload, that is removed, too (from version 3 on).
 type ComposeFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -1499,6 +1618,214 @@ func (x *ComposePart) GetVersion() uint64 {
 	return 0
 }
 
+// Creates, changes or removes (VERSIONING_OFF) the versioning rule of a directory.
+type SetVersioning struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Prefix        string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	State         VersioningState        `protobuf:"varint,3,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
+	SetKeep       bool                   `protobuf:"varint,4,opt,name=set_keep,json=setKeep,proto3" json:"set_keep,omitempty"` // false: keep_seconds stays as it applies to the directory now
+	KeepSeconds   uint64                 `protobuf:"varint,5,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetVersioning) Reset() {
+	*x = SetVersioning{}
+	mi := &file_messages_commands_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetVersioning) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetVersioning) ProtoMessage() {}
+
+func (x *SetVersioning) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
+func (*SetVersioning) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *SetVersioning) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SetVersioning) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *SetVersioning) GetState() VersioningState {
+	if x != nil {
+		return x.State
+	}
+	return VersioningState_VERSIONING_OFF
+}
+
+func (x *SetVersioning) GetSetKeep() bool {
+	if x != nil {
+		return x.SetKeep
+	}
+	return false
+}
+
+func (x *SetVersioning) GetKeepSeconds() uint64 {
+	if x != nil {
+		return x.KeepSeconds
+	}
+	return 0
+}
+
+// Acts on one version of a file, current or old.
+type ChangeVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	VersionId     uint64                 `protobuf:"varint,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // 0: the current version; model.NullVersion: the null version
+	Action        ChangeVersion_Action   `protobuf:"varint,4,opt,name=action,proto3,enum=tiercel.v1.ChangeVersion_Action" json:"action,omitempty"`
+	MetaName      string                 `protobuf:"bytes,5,opt,name=meta_name,json=metaName,proto3" json:"meta_name,omitempty"`
+	MetaValue     string                 `protobuf:"bytes,6,opt,name=meta_value,json=metaValue,proto3" json:"meta_value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeVersion) Reset() {
+	*x = ChangeVersion{}
+	mi := &file_messages_commands_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeVersion) ProtoMessage() {}
+
+func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeVersion.ProtoReflect.Descriptor instead.
+func (*ChangeVersion) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ChangeVersion) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ChangeVersion) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ChangeVersion) GetVersionId() uint64 {
+	if x != nil {
+		return x.VersionId
+	}
+	return 0
+}
+
+func (x *ChangeVersion) GetAction() ChangeVersion_Action {
+	if x != nil {
+		return x.Action
+	}
+	return ChangeVersion_ACTION_UNSPECIFIED
+}
+
+func (x *ChangeVersion) GetMetaName() string {
+	if x != nil {
+		return x.MetaName
+	}
+	return ""
+}
+
+func (x *ChangeVersion) GetMetaValue() string {
+	if x != nil {
+		return x.MetaValue
+	}
+	return ""
+}
+
+// Advances the clock of ExpiryRow, and removes expired versions and uploads from the next page of rows. The result's
+// id is the number of rows that it removed.
+type Expire struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ElapsedMs     uint64                 `protobuf:"varint,1,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Expire) Reset() {
+	*x = Expire{}
+	mi := &file_messages_commands_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Expire) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Expire) ProtoMessage() {}
+
+func (x *Expire) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Expire.ProtoReflect.Descriptor instead.
+func (*Expire) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Expire) GetElapsedMs() uint64 {
+	if x != nil {
+		return x.ElapsedMs
+	}
+	return 0
+}
+
 // Adds durable extents to an upload, in order. upload 0 opens one: id = log index.
 // first is the position of the first of these extents within the upload.
 type StageExtents struct {
@@ -1513,7 +1840,7 @@ type StageExtents struct {
 
 func (x *StageExtents) Reset() {
 	*x = StageExtents{}
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1852,7 @@ func (x *StageExtents) String() string {
 func (*StageExtents) ProtoMessage() {}
 
 func (x *StageExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1865,7 @@ func (x *StageExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageExtents.ProtoReflect.Descriptor instead.
 func (*StageExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{11}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StageExtents) GetUpload() uint64 {
@@ -1582,7 +1909,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1921,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1934,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AbortUpload) GetUpload() uint64 {
@@ -1635,7 +1962,7 @@ type CreateVolume struct {
 
 func (x *CreateVolume) Reset() {
 	*x = CreateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1974,7 @@ func (x *CreateVolume) String() string {
 func (*CreateVolume) ProtoMessage() {}
 
 func (x *CreateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1987,7 @@ func (x *CreateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolume.ProtoReflect.Descriptor instead.
 func (*CreateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CreateVolume) GetTier() uint32 {
@@ -1701,7 +2028,7 @@ type SealVolume struct {
 
 func (x *SealVolume) Reset() {
 	*x = SealVolume{}
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +2040,7 @@ func (x *SealVolume) String() string {
 func (*SealVolume) ProtoMessage() {}
 
 func (x *SealVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +2053,7 @@ func (x *SealVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealVolume.ProtoReflect.Descriptor instead.
 func (*SealVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SealVolume) GetVolume() uint64 {
@@ -1788,7 +2115,7 @@ type FencedCopy struct {
 
 func (x *FencedCopy) Reset() {
 	*x = FencedCopy{}
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +2127,7 @@ func (x *FencedCopy) String() string {
 func (*FencedCopy) ProtoMessage() {}
 
 func (x *FencedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +2140,7 @@ func (x *FencedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FencedCopy.ProtoReflect.Descriptor instead.
 func (*FencedCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FencedCopy) GetNode() string {
@@ -1843,7 +2170,7 @@ type ReopenVolume struct {
 
 func (x *ReopenVolume) Reset() {
 	*x = ReopenVolume{}
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1855,7 +2182,7 @@ func (x *ReopenVolume) String() string {
 func (*ReopenVolume) ProtoMessage() {}
 
 func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1868,7 +2195,7 @@ func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReopenVolume.ProtoReflect.Descriptor instead.
 func (*ReopenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReopenVolume) GetVolume() uint64 {
@@ -1905,7 +2232,7 @@ type RegisterWorker struct {
 
 func (x *RegisterWorker) Reset() {
 	*x = RegisterWorker{}
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2244,7 @@ func (x *RegisterWorker) String() string {
 func (*RegisterWorker) ProtoMessage() {}
 
 func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2257,7 @@ func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterWorker.ProtoReflect.Descriptor instead.
 func (*RegisterWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RegisterWorker) GetNode() string {
@@ -1960,7 +2287,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2299,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2312,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -2031,7 +2358,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2370,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2383,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{19}
+	return file_messages_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -2107,7 +2434,7 @@ type RemoveWorker struct {
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2446,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2459,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20}
+	return file_messages_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -2171,7 +2498,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2510,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2523,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{21}
+	return file_messages_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -2245,7 +2572,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2584,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2597,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{22}
+	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -2291,7 +2618,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2630,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2643,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{23}
+	return file_messages_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -2335,7 +2662,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2674,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2687,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{24}
+	return file_messages_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -2385,7 +2712,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2724,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2737,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{25}
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -2453,7 +2780,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2792,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2805,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{26}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -2506,7 +2833,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2518,7 +2845,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +2858,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{27}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MemberRef) GetNode() string {
@@ -2568,7 +2895,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2907,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2920,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -2660,7 +2987,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2672,7 +2999,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2685,7 +3012,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -2735,7 +3062,7 @@ type RetireVolume struct {
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +3074,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +3087,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -2800,7 +3127,7 @@ type MoveExtents struct {
 
 func (x *MoveExtents) Reset() {
 	*x = MoveExtents{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +3139,7 @@ func (x *MoveExtents) String() string {
 func (*MoveExtents) ProtoMessage() {}
 
 func (x *MoveExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +3152,7 @@ func (x *MoveExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveExtents.ProtoReflect.Descriptor instead.
 func (*MoveExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MoveExtents) GetTenant() string {
@@ -2874,7 +3201,7 @@ type ExtentMove struct {
 
 func (x *ExtentMove) Reset() {
 	*x = ExtentMove{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2886,7 +3213,7 @@ func (x *ExtentMove) String() string {
 func (*ExtentMove) ProtoMessage() {}
 
 func (x *ExtentMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2899,7 +3226,7 @@ func (x *ExtentMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtentMove.ProtoReflect.Descriptor instead.
 func (*ExtentMove) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExtentMove) GetPosition() uint64 {
@@ -2934,7 +3261,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2946,7 +3273,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2959,7 +3286,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -2993,7 +3320,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3332,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3345,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -3088,7 +3415,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3427,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3440,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -3192,7 +3519,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3531,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3544,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -3253,7 +3580,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3592,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3605,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -3316,7 +3643,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3328,7 +3655,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3341,7 +3668,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -3379,7 +3706,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3718,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3731,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -3443,7 +3770,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3455,7 +3782,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3468,7 +3795,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -3522,7 +3849,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3861,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3874,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -3581,7 +3908,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3593,7 +3920,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3606,7 +3933,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -3628,7 +3955,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3640,7 +3967,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3653,7 +3980,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -3680,7 +4007,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3692,7 +4019,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3705,7 +4032,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -3732,7 +4059,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3744,7 +4071,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3757,7 +4084,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -3807,7 +4134,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +4146,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +4159,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -3887,7 +4214,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4226,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4239,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -3969,7 +4296,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xb5\x16\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xfd\x17\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4027,7 +4354,10 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\vkeep_master\x18D \x01(\v2\x16.tiercel.v1.KeepMasterH\x00R\n" +
 	"keepMaster\x12E\n" +
 	"\rraise_version\x18E \x01(\v2\x18.tiercel.v1.RaiseVersionB\x04\xc0\xf3\x18\x02H\x00R\fraiseVersion\x12B\n" +
-	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileB\x04\xc0\xf3\x18\x02H\x00R\vcomposeFileB\x06\n" +
+	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileB\x04\xc0\xf3\x18\x02H\x00R\vcomposeFile\x12H\n" +
+	"\x0eset_versioning\x18G \x01(\v2\x19.tiercel.v1.SetVersioningB\x04\xc0\xf3\x18\x03H\x00R\rsetVersioning\x12H\n" +
+	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionB\x04\xc0\xf3\x18\x03H\x00R\rchangeVersion\x122\n" +
+	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireB\x04\xc0\xf3\x18\x03H\x00R\x06expireB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -4041,7 +4371,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\alicense\x187 \x01(\v2\x16.tiercel.v1.SetLicenseR\alicense\"C\n" +
 	"\vOpenSession\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xc0\x01\n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\x9a\x02\n" +
 	"\n" +
 	"Conditions\x12$\n" +
 	"\x0emust_not_exist\x18\x01 \x01(\bR\fmustNotExist\x12\x1a\n" +
@@ -4049,7 +4379,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"must_exist\x18\x03 \x01(\bR\tmustExist\x12 \n" +
 	"\x06source\x18\x04 \x01(\tB\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x06source\x12/\n" +
-	"\x0esource_version\x18\x05 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rsourceVersion\"\x9e\x03\n" +
+	"\x0esource_version\x18\x05 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rsourceVersion\x12+\n" +
+	"\fsame_content\x18\x06 \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vsameContent\x12+\n" +
+	"\fmark_missing\x18\a \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vmarkMissing\"\x9e\x03\n" +
 	"\x0eFileAttributes\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4094,7 +4426,31 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\";\n" +
 	"\vComposePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\x82\x01\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xb0\x01\n" +
+	"\rSetVersioning\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x121\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12\x19\n" +
+	"\bset_keep\x18\x04 \x01(\bR\asetKeep\x12!\n" +
+	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\"\x99\x02\n" +
+	"\rChangeVersion\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x03 \x01(\x04R\tversionId\x128\n" +
+	"\x06action\x18\x04 \x01(\x0e2 .tiercel.v1.ChangeVersion.ActionR\x06action\x12\x1b\n" +
+	"\tmeta_name\x18\x05 \x01(\tR\bmetaName\x12\x1d\n" +
+	"\n" +
+	"meta_value\x18\x06 \x01(\tR\tmetaValue\"G\n" +
+	"\x06Action\x12\x16\n" +
+	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
+	"\n" +
+	"\x06DELETE\x10\x01\x12\v\n" +
+	"\aRESTORE\x10\x02\x12\f\n" +
+	"\bSET_META\x10\x03\"'\n" +
+	"\x06Expire\x12\x1d\n" +
+	"\n" +
+	"elapsed_ms\x18\x01 \x01(\x04R\telapsedMs\"\x82\x01\n" +
 	"\fStageExtents\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
@@ -4328,144 +4684,155 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 	return file_messages_commands_proto_rawDescData
 }
 
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_messages_commands_proto_goTypes = []any{
-	(*Command)(nil),           // 0: tiercel.v1.Command
-	(*Bootstrap)(nil),         // 1: tiercel.v1.Bootstrap
-	(*OpenSession)(nil),       // 2: tiercel.v1.OpenSession
-	(*Conditions)(nil),        // 3: tiercel.v1.Conditions
-	(*FileAttributes)(nil),    // 4: tiercel.v1.FileAttributes
-	(*PutFile)(nil),           // 5: tiercel.v1.PutFile
-	(*CommitUpload)(nil),      // 6: tiercel.v1.CommitUpload
-	(*DeleteFile)(nil),        // 7: tiercel.v1.DeleteFile
-	(*MoveFile)(nil),          // 8: tiercel.v1.MoveFile
-	(*ComposeFile)(nil),       // 9: tiercel.v1.ComposeFile
-	(*ComposePart)(nil),       // 10: tiercel.v1.ComposePart
-	(*StageExtents)(nil),      // 11: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),       // 12: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),      // 13: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),        // 14: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),        // 15: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),      // 16: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),    // 17: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),     // 18: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil), // 19: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),      // 20: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),      // 21: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),        // 22: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),      // 23: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),     // 24: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),   // 25: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),    // 26: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),         // 27: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),     // 28: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),       // 29: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),      // 30: tiercel.v1.RetireVolume
-	(*MoveExtents)(nil),       // 31: tiercel.v1.MoveExtents
-	(*ExtentMove)(nil),        // 32: tiercel.v1.ExtentMove
-	(*DropVolume)(nil),        // 33: tiercel.v1.DropVolume
-	(*CreateJob)(nil),         // 34: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),         // 35: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),    // 36: tiercel.v1.ChangeJobState
-	(*SetDraining)(nil),       // 37: tiercel.v1.SetDraining
-	(*SetSettings)(nil),       // 38: tiercel.v1.SetSettings
-	(*SetTier)(nil),           // 39: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),    // 40: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),        // 41: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),   // 42: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),          // 43: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),       // 44: tiercel.v1.RemoveQuota
-	(*RecoverCatalog)(nil),    // 45: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),         // 46: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),       // 47: tiercel.v1.AdoptVolume
-	nil,                       // 48: tiercel.v1.FileAttributes.MetaEntry
-	(*TierRow)(nil),           // 49: tiercel.v1.TierRow
-	(*Settings)(nil),          // 50: tiercel.v1.Settings
-	(*Extent)(nil),            // 51: tiercel.v1.Extent
-	(*WorkerRow)(nil),         // 52: tiercel.v1.WorkerRow
-	(WorkerState)(0),          // 53: tiercel.v1.WorkerState
-	(*StormBrake)(nil),        // 54: tiercel.v1.StormBrake
-	(JobKind)(0),              // 55: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),     // 56: tiercel.v1.JobQuarantine
-	(JobState)(0),             // 57: tiercel.v1.JobState
-	(*LicenseRow)(nil),        // 58: tiercel.v1.LicenseRow
+	(ChangeVersion_Action)(0), // 0: tiercel.v1.ChangeVersion.Action
+	(*Command)(nil),           // 1: tiercel.v1.Command
+	(*Bootstrap)(nil),         // 2: tiercel.v1.Bootstrap
+	(*OpenSession)(nil),       // 3: tiercel.v1.OpenSession
+	(*Conditions)(nil),        // 4: tiercel.v1.Conditions
+	(*FileAttributes)(nil),    // 5: tiercel.v1.FileAttributes
+	(*PutFile)(nil),           // 6: tiercel.v1.PutFile
+	(*CommitUpload)(nil),      // 7: tiercel.v1.CommitUpload
+	(*DeleteFile)(nil),        // 8: tiercel.v1.DeleteFile
+	(*MoveFile)(nil),          // 9: tiercel.v1.MoveFile
+	(*ComposeFile)(nil),       // 10: tiercel.v1.ComposeFile
+	(*ComposePart)(nil),       // 11: tiercel.v1.ComposePart
+	(*SetVersioning)(nil),     // 12: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),     // 13: tiercel.v1.ChangeVersion
+	(*Expire)(nil),            // 14: tiercel.v1.Expire
+	(*StageExtents)(nil),      // 15: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),       // 16: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),      // 17: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),        // 18: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),        // 19: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),      // 20: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),    // 21: tiercel.v1.RegisterWorker
+	(*MasterStarted)(nil),     // 22: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil), // 23: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),      // 24: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),      // 25: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),        // 26: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),      // 27: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),     // 28: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),   // 29: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),    // 30: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),         // 31: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),     // 32: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),       // 33: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),      // 34: tiercel.v1.RetireVolume
+	(*MoveExtents)(nil),       // 35: tiercel.v1.MoveExtents
+	(*ExtentMove)(nil),        // 36: tiercel.v1.ExtentMove
+	(*DropVolume)(nil),        // 37: tiercel.v1.DropVolume
+	(*CreateJob)(nil),         // 38: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),         // 39: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),    // 40: tiercel.v1.ChangeJobState
+	(*SetDraining)(nil),       // 41: tiercel.v1.SetDraining
+	(*SetSettings)(nil),       // 42: tiercel.v1.SetSettings
+	(*SetTier)(nil),           // 43: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),    // 44: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),        // 45: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),   // 46: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),          // 47: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),       // 48: tiercel.v1.RemoveQuota
+	(*RecoverCatalog)(nil),    // 49: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),         // 50: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),       // 51: tiercel.v1.AdoptVolume
+	nil,                       // 52: tiercel.v1.FileAttributes.MetaEntry
+	(*TierRow)(nil),           // 53: tiercel.v1.TierRow
+	(*Settings)(nil),          // 54: tiercel.v1.Settings
+	(*Extent)(nil),            // 55: tiercel.v1.Extent
+	(VersioningState)(0),      // 56: tiercel.v1.VersioningState
+	(*WorkerRow)(nil),         // 57: tiercel.v1.WorkerRow
+	(WorkerState)(0),          // 58: tiercel.v1.WorkerState
+	(*StormBrake)(nil),        // 59: tiercel.v1.StormBrake
+	(JobKind)(0),              // 60: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),     // 61: tiercel.v1.JobQuarantine
+	(JobState)(0),             // 62: tiercel.v1.JobState
+	(*LicenseRow)(nil),        // 63: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
-	1,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
-	2,  // 1: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
-	5,  // 2: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
-	6,  // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
-	7,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
-	8,  // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	11, // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	12, // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	13, // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	14, // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	16, // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	17, // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	18, // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	26, // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	19, // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	20, // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	21, // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	24, // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	25, // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	28, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	29, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	30, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	31, // 22: tiercel.v1.Command.move_extents:type_name -> tiercel.v1.MoveExtents
-	33, // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	34, // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	35, // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	36, // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	37, // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	38, // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	39, // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	40, // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	41, // 31: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	42, // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	43, // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	44, // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	45, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	46, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	47, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	22, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	23, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	9,  // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	49, // 41: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	50, // 42: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	41, // 43: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	48, // 44: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	3,  // 45: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	4,  // 46: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	51, // 47: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	4,  // 48: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	3,  // 49: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	4,  // 50: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	10, // 51: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	51, // 52: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	15, // 53: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	52, // 54: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	53, // 55: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	53, // 56: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	54, // 57: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	27, // 58: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	27, // 59: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	32, // 60: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	51, // 61: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	51, // 62: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	55, // 63: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	56, // 64: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	57, // 65: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	50, // 66: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	49, // 67: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	58, // 68: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	27, // 69: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
+	3,  // 1: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
+	6,  // 2: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
+	7,  // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
+	8,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
+	9,  // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
+	15, // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	16, // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	17, // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	18, // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	20, // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	21, // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	22, // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	30, // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	23, // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	24, // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	25, // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	28, // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	29, // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	32, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	33, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	34, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	35, // 22: tiercel.v1.Command.move_extents:type_name -> tiercel.v1.MoveExtents
+	37, // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	38, // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	39, // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	40, // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	41, // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	42, // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	43, // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	44, // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	45, // 31: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	46, // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	47, // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	48, // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	49, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	50, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	51, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	26, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	27, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	10, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	12, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	13, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	14, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	53, // 44: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	54, // 45: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	45, // 46: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	52, // 47: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 48: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 49: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	55, // 50: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	5,  // 51: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 52: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 53: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	11, // 54: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	56, // 55: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	0,  // 56: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	55, // 57: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	19, // 58: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	57, // 59: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	58, // 60: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	58, // 61: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	59, // 62: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	31, // 63: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	31, // 64: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	36, // 65: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	55, // 66: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	55, // 67: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	60, // 68: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	61, // 69: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	62, // 70: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	54, // 71: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	53, // 72: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	63, // 73: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	31, // 74: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -4517,19 +4884,23 @@ func file_messages_commands_proto_init() {
 		(*Command_KeepMaster)(nil),
 		(*Command_RaiseVersion)(nil),
 		(*Command_ComposeFile)(nil),
+		(*Command_SetVersioning)(nil),
+		(*Command_ChangeVersion)(nil),
+		(*Command_Expire)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   49,
+			NumEnums:      1,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_messages_commands_proto_goTypes,
 		DependencyIndexes: file_messages_commands_proto_depIdxs,
+		EnumInfos:         file_messages_commands_proto_enumTypes,
 		MessageInfos:      file_messages_commands_proto_msgTypes,
 	}.Build()
 	File_messages_commands_proto = out.File

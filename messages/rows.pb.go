@@ -76,6 +76,55 @@ func (VolumeState) EnumDescriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{0}
 }
 
+type VersioningState int32
+
+const (
+	VersioningState_VERSIONING_OFF       VersioningState = 0
+	VersioningState_VERSIONING_ENABLED   VersioningState = 1
+	VersioningState_VERSIONING_SUSPENDED VersioningState = 2
+)
+
+// Enum value maps for VersioningState.
+var (
+	VersioningState_name = map[int32]string{
+		0: "VERSIONING_OFF",
+		1: "VERSIONING_ENABLED",
+		2: "VERSIONING_SUSPENDED",
+	}
+	VersioningState_value = map[string]int32{
+		"VERSIONING_OFF":       0,
+		"VERSIONING_ENABLED":   1,
+		"VERSIONING_SUSPENDED": 2,
+	}
+)
+
+func (x VersioningState) Enum() *VersioningState {
+	p := new(VersioningState)
+	*p = x
+	return p
+}
+
+func (x VersioningState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (VersioningState) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_rows_proto_enumTypes[1].Descriptor()
+}
+
+func (VersioningState) Type() protoreflect.EnumType {
+	return &file_messages_rows_proto_enumTypes[1]
+}
+
+func (x VersioningState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use VersioningState.Descriptor instead.
+func (VersioningState) EnumDescriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{1}
+}
+
 // LEFT is for good: the node id is refused from then on.
 type WorkerState int32
 
@@ -119,11 +168,11 @@ func (x WorkerState) String() string {
 }
 
 func (WorkerState) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[1].Descriptor()
+	return file_messages_rows_proto_enumTypes[2].Descriptor()
 }
 
 func (WorkerState) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[1]
+	return &file_messages_rows_proto_enumTypes[2]
 }
 
 func (x WorkerState) Number() protoreflect.EnumNumber {
@@ -132,7 +181,7 @@ func (x WorkerState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WorkerState.Descriptor instead.
 func (WorkerState) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{1}
+	return file_messages_rows_proto_rawDescGZIP(), []int{2}
 }
 
 type JobKind int32
@@ -183,11 +232,11 @@ func (x JobKind) String() string {
 }
 
 func (JobKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[2].Descriptor()
+	return file_messages_rows_proto_enumTypes[3].Descriptor()
 }
 
 func (JobKind) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[2]
+	return &file_messages_rows_proto_enumTypes[3]
 }
 
 func (x JobKind) Number() protoreflect.EnumNumber {
@@ -196,7 +245,7 @@ func (x JobKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobKind.Descriptor instead.
 func (JobKind) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+	return file_messages_rows_proto_rawDescGZIP(), []int{3}
 }
 
 type JobState int32
@@ -238,11 +287,11 @@ func (x JobState) String() string {
 }
 
 func (JobState) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_rows_proto_enumTypes[3].Descriptor()
+	return file_messages_rows_proto_enumTypes[4].Descriptor()
 }
 
 func (JobState) Type() protoreflect.EnumType {
-	return &file_messages_rows_proto_enumTypes[3]
+	return &file_messages_rows_proto_enumTypes[4]
 }
 
 func (x JobState) Number() protoreflect.EnumNumber {
@@ -251,7 +300,7 @@ func (x JobState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use JobState.Descriptor instead.
 func (JobState) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+	return file_messages_rows_proto_rawDescGZIP(), []int{4}
 }
 
 // Where a piece of a file is: one record in one volume.
@@ -339,7 +388,7 @@ func (x *Extent) GetHeaderCrc32C() uint32 {
 	return 0
 }
 
-// file row: f/<tenant>\0<path>
+// file row: f/<tenant>\0<path>; of an old version or a delete marker: f/<tenant>\0~<path>\1<inverted version id 16 hex>
 type FileRow struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Version         uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // log index that committed it
@@ -353,9 +402,17 @@ type FileRow struct {
 	ContentType     string                 `protobuf:"bytes,9,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
 	Meta            map[string]string      `protobuf:"bytes,10,rep,name=meta,proto3" json:"meta,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	TierAsked       uint32                 `protobuf:"varint,11,opt,name=tier_asked,json=tierAsked,proto3" json:"tier_asked,omitempty"`          // 0: the path's default
-	ChargedBytes    uint64                 `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // what it counts for its tenant, if that is not size_bytes (Settings.quota_counts_copies)
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	FirstVersion    uint64                 `protobuf:"varint,12,opt,name=first_version,json=firstVersion,proto3" json:"first_version,omitempty"` // the version id, if that is not `version`: the row was made current again, or retiered
+	Versioned       bool                   `protobuf:"varint,13,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // written while versioning was enabled; otherwise S3 calls it the null version
+	DeleteMarker    bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // stands for a deletion and has no content
+	// When it became the current version, and when it was replaced, on its tenant's VersionClock. 0: before versioning
+	// began, and not yet.
+	StoredStamp   uint64 `protobuf:"varint,15,opt,name=stored_stamp,json=storedStamp,proto3" json:"stored_stamp,omitempty"`
+	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
+	AgesFromMs    uint64 `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`     // on the clock of ExpiryRow; of old versions and of the files of multipart uploads
+	ChargedBytes  uint64 `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // what it counts for its tenant, if that is not size_bytes (Settings.quota_counts_copies)
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FileRow) Reset() {
@@ -461,6 +518,48 @@ func (x *FileRow) GetMeta() map[string]string {
 func (x *FileRow) GetTierAsked() uint32 {
 	if x != nil {
 		return x.TierAsked
+	}
+	return 0
+}
+
+func (x *FileRow) GetFirstVersion() uint64 {
+	if x != nil {
+		return x.FirstVersion
+	}
+	return 0
+}
+
+func (x *FileRow) GetVersioned() bool {
+	if x != nil {
+		return x.Versioned
+	}
+	return false
+}
+
+func (x *FileRow) GetDeleteMarker() bool {
+	if x != nil {
+		return x.DeleteMarker
+	}
+	return false
+}
+
+func (x *FileRow) GetStoredStamp() uint64 {
+	if x != nil {
+		return x.StoredStamp
+	}
+	return 0
+}
+
+func (x *FileRow) GetReplacedStamp() uint64 {
+	if x != nil {
+		return x.ReplacedStamp
+	}
+	return 0
+}
+
+func (x *FileRow) GetAgesFromMs() uint64 {
+	if x != nil {
+		return x.AgesFromMs
 	}
 	return 0
 }
@@ -858,6 +957,7 @@ type TenantRow struct {
 	LimitBytes           int64                  `protobuf:"varint,3,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
 	Limited              bool                   `protobuf:"varint,4,opt,name=limited,proto3" json:"limited,omitempty"` // limit_bytes holds only if true
 	IdempotencyKeys      uint64                 `protobuf:"varint,5,opt,name=idempotency_keys,json=idempotencyKeys,proto3" json:"idempotency_keys,omitempty"`
+	VersionClock         *VersionClock          `protobuf:"bytes,6,opt,name=version_clock,json=versionClock,proto3" json:"version_clock,omitempty"`                               // empty: it never had versioning
 	UsedWhenLimitedBytes int64                  `protobuf:"varint,51,opt,name=used_when_limited_bytes,json=usedWhenLimitedBytes,proto3" json:"used_when_limited_bytes,omitempty"` // when the limit was set: usage is never above it and the limit
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
@@ -928,11 +1028,211 @@ func (x *TenantRow) GetIdempotencyKeys() uint64 {
 	return 0
 }
 
+func (x *TenantRow) GetVersionClock() *VersionClock {
+	if x != nil {
+		return x.VersionClock
+	}
+	return nil
+}
+
 func (x *TenantRow) GetUsedWhenLimitedBytes() int64 {
 	if x != nil {
 		return x.UsedWhenLimitedBytes
 	}
 	return 0
+}
+
+// VersionClock gives each change of a versioned file a stamp. Stamps rise in the order of the log. A stamp holds the
+// number of an era and the master's time (messages.StampTime). A new era begins when that time was set back.
+type VersionClock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NewestStamp   uint64                 `protobuf:"varint,1,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`
+	EraStarts     []uint64               `protobuf:"varint,2,rep,packed,name=era_starts,json=eraStarts,proto3" json:"era_starts,omitempty"` // the first stamp of each era after the first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionClock) Reset() {
+	*x = VersionClock{}
+	mi := &file_messages_rows_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionClock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionClock) ProtoMessage() {}
+
+func (x *VersionClock) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
+func (*VersionClock) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *VersionClock) GetNewestStamp() uint64 {
+	if x != nil {
+		return x.NewestStamp
+	}
+	return 0
+}
+
+func (x *VersionClock) GetEraStarts() []uint64 {
+	if x != nil {
+		return x.EraStarts
+	}
+	return nil
+}
+
+// versioning row: p/<tenant>\0<prefix>. The rule with the longest prefix applies to a path.
+// null row: n/<tenant>\0<path> -> id of the path's old version that is not `versioned`, 16 hex
+type VersioningRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // a directory, with "/" at its end
+	State         VersioningState        `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
+	KeepSeconds   uint64                 `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`       // how long a replaced version is kept; 0: for ever
+	CompleteStamp uint64                 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // every version that was current at this stamp or later is still kept
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersioningRow) Reset() {
+	*x = VersioningRow{}
+	mi := &file_messages_rows_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersioningRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersioningRow) ProtoMessage() {}
+
+func (x *VersioningRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
+func (*VersioningRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *VersioningRow) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *VersioningRow) GetState() VersioningState {
+	if x != nil {
+		return x.State
+	}
+	return VersioningState_VERSIONING_OFF
+}
+
+func (x *VersioningRow) GetKeepSeconds() uint64 {
+	if x != nil {
+		return x.KeepSeconds
+	}
+	return 0
+}
+
+func (x *VersioningRow) GetCompleteStamp() uint64 {
+	if x != nil {
+		return x.CompleteStamp
+	}
+	return 0
+}
+
+// expiry row: x. Its clock counts the time for which masters have run, so a wrong date expires nothing.
+type ExpiryRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RunningMs     uint64                 `protobuf:"varint,1,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	StepMs        uint64                 `protobuf:"varint,2,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"` // the master logs an Expire this often; 0: nothing can expire
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`                // key at which the round continues; empty: the next Expire starts one
+	Uploads       bool                   `protobuf:"varint,4,opt,name=uploads,proto3" json:"uploads,omitempty"`             // a multipart upload was seen or written during this round
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiryRow) Reset() {
+	*x = ExpiryRow{}
+	mi := &file_messages_rows_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiryRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiryRow) ProtoMessage() {}
+
+func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
+func (*ExpiryRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ExpiryRow) GetRunningMs() uint64 {
+	if x != nil {
+		return x.RunningMs
+	}
+	return 0
+}
+
+func (x *ExpiryRow) GetStepMs() uint64 {
+	if x != nil {
+		return x.StepMs
+	}
+	return 0
+}
+
+func (x *ExpiryRow) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ExpiryRow) GetUploads() bool {
+	if x != nil {
+		return x.Uploads
+	}
+	return false
 }
 
 // session row: s/<id 16 hex>. Results above low_water, refusals included.
@@ -948,7 +1248,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1260,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1273,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1014,7 +1314,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +1326,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +1339,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1070,7 +1370,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1382,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1395,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1147,7 +1447,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1459,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1472,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -1236,7 +1536,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1548,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1561,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -1391,7 +1691,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1703,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1716,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -1500,7 +1800,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1812,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1825,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -1699,7 +1999,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +2011,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +2024,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -1769,7 +2069,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +2081,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +2094,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -1919,7 +2219,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2231,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2244,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -1981,13 +2281,15 @@ type Settings struct {
 	AutoRebalance                bool                   `protobuf:"varint,15,opt,name=auto_rebalance,json=autoRebalance,proto3" json:"auto_rebalance,omitempty"`
 	QuotaCountsCopies            bool                   `protobuf:"varint,51,opt,name=quota_counts_copies,json=quotaCountsCopies,proto3" json:"quota_counts_copies,omitempty"`
 	HoldVersion                  bool                   `protobuf:"varint,90,opt,name=hold_version,json=holdVersion,proto3" json:"hold_version,omitempty"`
-	unknownFields                protoimpl.UnknownFields
-	sizeCache                    protoimpl.SizeCache
+	// Rules read it from cluster version 3 on, when all nodes know it.
+	UploadExpirySeconds uint64 `protobuf:"varint,91,opt,name=upload_expiry_seconds,json=uploadExpirySeconds,proto3" json:"upload_expiry_seconds,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2301,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2314,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -2134,6 +2436,13 @@ func (x *Settings) GetHoldVersion() bool {
 	return false
 }
 
+func (x *Settings) GetUploadExpirySeconds() uint64 {
+	if x != nil {
+		return x.UploadExpirySeconds
+	}
+	return 0
+}
+
 // job row: b/<id 16 hex>. A durable intent. Its steps are in the rows of the volumes
 // it works on (VolumeMember.job), so each survives a failover by itself.
 type JobRow struct {
@@ -2162,7 +2471,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2483,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2496,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -2328,7 +2637,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2649,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2662,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -2390,7 +2699,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2711,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2724,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -2461,7 +2770,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2782,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2795,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -2551,13 +2860,15 @@ type CommandResult struct {
 	Generation     uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"` // of the volume, for volume commands
 	Offset         uint64                 `protobuf:"varint,9,opt,name=offset,proto3" json:"offset,omitempty"`         // generation start, for volume commands
 	Tier           uint32                 `protobuf:"varint,10,opt,name=tier,proto3" json:"tier,omitempty"`
+	Versioned      bool                   `protobuf:"varint,11,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // as in the FileRow that was written or removed
+	DeleteMarker   bool                   `protobuf:"varint,12,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the same
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2569,7 +2880,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2582,7 +2893,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -2655,6 +2966,20 @@ func (x *CommandResult) GetTier() uint32 {
 	return 0
 }
 
+func (x *CommandResult) GetVersioned() bool {
+	if x != nil {
+		return x.Versioned
+	}
+	return false
+}
+
+func (x *CommandResult) GetDeleteMarker() bool {
+	if x != nil {
+		return x.DeleteMarker
+	}
+	return false
+}
+
 var File_messages_rows_proto protoreflect.FileDescriptor
 
 const file_messages_rows_proto_rawDesc = "" +
@@ -2670,7 +2995,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xe0\x03\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xb4\x05\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -2686,6 +3011,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	" \x03(\v2\x1d.tiercel.v1.FileRow.MetaEntryR\x04meta\x12\x1d\n" +
 	"\n" +
 	"tier_asked\x18\v \x01(\rR\ttierAsked\x12#\n" +
+	"\rfirst_version\x18\f \x01(\x04R\ffirstVersion\x12\x1c\n" +
+	"\tversioned\x18\r \x01(\bR\tversioned\x12#\n" +
+	"\rdelete_marker\x18\x0e \x01(\bR\fdeleteMarker\x12!\n" +
+	"\fstored_stamp\x18\x0f \x01(\x04R\vstoredStamp\x12%\n" +
+	"\x0ereplaced_stamp\x18\x10 \x01(\x04R\rreplacedStamp\x12 \n" +
+	"\fages_from_ms\x18\x11 \x01(\x04R\n" +
+	"agesFromMs\x12#\n" +
 	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2732,7 +3064,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"retired_at\x18\x0e \x01(\x04R\tretiredAt\x12$\n" +
 	"\x0esealed_unix_ms\x18\x0f \x01(\x03R\fsealedUnixMs\x12'\n" +
-	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\"\xdd\x01\n" +
+	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\"\x9c\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -2740,8 +3072,24 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vlimit_bytes\x18\x03 \x01(\x03R\n" +
 	"limitBytes\x12\x18\n" +
 	"\alimited\x18\x04 \x01(\bR\alimited\x12)\n" +
-	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x125\n" +
-	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"\x94\x01\n" +
+	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x12=\n" +
+	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x125\n" +
+	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"P\n" +
+	"\fVersionClock\x12!\n" +
+	"\fnewest_stamp\x18\x01 \x01(\x04R\vnewestStamp\x12\x1d\n" +
+	"\n" +
+	"era_starts\x18\x02 \x03(\x04R\teraStarts\"\xa4\x01\n" +
+	"\rVersioningRow\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
+	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
+	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"u\n" +
+	"\tExpiryRow\x12\x1d\n" +
+	"\n" +
+	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x17\n" +
+	"\astep_ms\x18\x02 \x01(\x04R\x06stepMs\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x18\n" +
+	"\auploads\x18\x04 \x01(\bR\auploads\"\x94\x01\n" +
 	"\n" +
 	"SessionRow\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
@@ -2852,7 +3200,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\x95\x15\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\xdd\x16\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x9e\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04B_\xe2\xf4\x18[\n" +
@@ -2890,7 +3238,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x13quota_counts_copies\x183 \x01(\bB\xa4\x01\xe2\xf4\x18\x9f\x01\n" +
 	"\x13quota.counts_copies\x12\x87\x01Whether a file counts its size times the copies that its tier wants when it is written, for its tenant's quota, and not its size alone.R\x11quotaCountsCopies\x12\xb6\x01\n" +
 	"\fhold_version\x18Z \x01(\bB\x92\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x89\x01\n" +
-	"\fupgrade.hold\x12yWhether the cluster keeps its version though all nodes know a newer one, so that a node can go back to its older program.R\vholdVersion\"\xf2\x04\n" +
+	"\fupgrade.hold\x12yWhether the cluster keeps its version though all nodes know a newer one, so that a node can go back to its older program.R\vholdVersion\x12\xc5\x01\n" +
+	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x90\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x87\x01\n" +
+	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\"\xf2\x04\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12*\n" +
@@ -2934,7 +3284,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"min_copies\x18\x05 \x01(\rR\tminCopies\x12'\n" +
 	"\x0fdisk_preference\x18\x06 \x01(\tR\x0ediskPreference\x12&\n" +
-	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xf5\x02\n" +
+	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xb8\x03\n" +
 	"\rCommandResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
@@ -2948,7 +3298,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"generation\x12\x16\n" +
 	"\x06offset\x18\t \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04tier\x18\n" +
-	" \x01(\rR\x04tier\x1a:\n" +
+	" \x01(\rR\x04tier\x12\x1c\n" +
+	"\tversioned\x18\v \x01(\bR\tversioned\x12#\n" +
+	"\rdelete_marker\x18\f \x01(\bR\fdeleteMarker\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*O\n" +
@@ -2957,7 +3309,11 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04OPEN\x10\x01\x12\n" +
 	"\n" +
 	"\x06SEALED\x10\x02\x12\f\n" +
-	"\bRETIRING\x10\x03*u\n" +
+	"\bRETIRING\x10\x03*W\n" +
+	"\x0fVersioningState\x12\x12\n" +
+	"\x0eVERSIONING_OFF\x10\x00\x12\x16\n" +
+	"\x12VERSIONING_ENABLED\x10\x01\x12\x18\n" +
+	"\x14VERSIONING_SUSPENDED\x10\x02*u\n" +
 	"\vWorkerState\x12\x1c\n" +
 	"\x18WORKER_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aHEALTHY\x10\x01\x12\f\n" +
@@ -2997,69 +3353,75 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 	return file_messages_rows_proto_rawDescData
 }
 
-var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
-	(WorkerState)(0),         // 1: tiercel.v1.WorkerState
-	(JobKind)(0),             // 2: tiercel.v1.JobKind
-	(JobState)(0),            // 3: tiercel.v1.JobState
-	(*Extent)(nil),           // 4: tiercel.v1.Extent
-	(*FileRow)(nil),          // 5: tiercel.v1.FileRow
-	(*ManifestRow)(nil),      // 6: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),     // 7: tiercel.v1.VolumeMember
-	(*LostRange)(nil),        // 8: tiercel.v1.LostRange
-	(*VolumeRow)(nil),        // 9: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),        // 10: tiercel.v1.TenantRow
-	(*SessionRow)(nil),       // 11: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 12: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 13: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 14: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 15: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 16: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 17: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 18: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 19: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 20: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 21: tiercel.v1.Settings
-	(*JobRow)(nil),           // 22: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 23: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 24: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 25: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 26: tiercel.v1.CommandResult
-	nil,                      // 27: tiercel.v1.FileRow.MetaEntry
-	nil,                      // 28: tiercel.v1.CommandResult.DetailsEntry
+	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
+	(WorkerState)(0),         // 2: tiercel.v1.WorkerState
+	(JobKind)(0),             // 3: tiercel.v1.JobKind
+	(JobState)(0),            // 4: tiercel.v1.JobState
+	(*Extent)(nil),           // 5: tiercel.v1.Extent
+	(*FileRow)(nil),          // 6: tiercel.v1.FileRow
+	(*ManifestRow)(nil),      // 7: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),     // 8: tiercel.v1.VolumeMember
+	(*LostRange)(nil),        // 9: tiercel.v1.LostRange
+	(*VolumeRow)(nil),        // 10: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),        // 11: tiercel.v1.TenantRow
+	(*VersionClock)(nil),     // 12: tiercel.v1.VersionClock
+	(*VersioningRow)(nil),    // 13: tiercel.v1.VersioningRow
+	(*ExpiryRow)(nil),        // 14: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 15: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 16: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 17: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 18: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 19: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 20: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 21: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 22: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 23: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 24: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 25: tiercel.v1.Settings
+	(*JobRow)(nil),           // 26: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 27: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 28: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 29: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 30: tiercel.v1.CommandResult
+	nil,                      // 31: tiercel.v1.FileRow.MetaEntry
+	nil,                      // 32: tiercel.v1.CommandResult.DetailsEntry
 }
 var file_messages_rows_proto_depIdxs = []int32{
-	4,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	27, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	4,  // 2: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	31, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	5,  // 2: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 3: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	7,  // 4: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	8,  // 5: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	12, // 6: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	26, // 7: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	26, // 8: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	1,  // 9: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	16, // 10: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	1,  // 11: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	1,  // 12: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	25, // 13: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	24, // 14: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	21, // 15: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	19, // 16: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	20, // 17: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	18, // 18: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	20, // 19: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	2,  // 20: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	3,  // 21: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	23, // 22: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	28, // 23: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	8,  // 4: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	9,  // 5: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	12, // 6: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	1,  // 7: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	16, // 8: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	30, // 9: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	30, // 10: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 11: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	20, // 12: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 13: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 14: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	29, // 15: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	28, // 16: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	25, // 17: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	23, // 18: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	24, // 19: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	22, // 20: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	24, // 21: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	3,  // 22: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 23: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	27, // 24: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	32, // 25: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -3073,8 +3435,8 @@ func file_messages_rows_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   25,
+			NumEnums:      5,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

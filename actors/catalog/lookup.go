@@ -107,9 +107,9 @@ func (c *Catalog) answerItem(item *messages.LookupItem) *messages.LookupAnswer {
 
 func (c *Catalog) stat(m *messages.Stat) *messages.StatReply {
 	reply := &messages.StatReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
-	row, ok := c.cat.Stat(m.Tenant, m.Path)
-	if !ok {
-		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "stat", "there is no file %s", m.Path))
+	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
+	if row == nil || row.DeleteMarker {
+		reply.Error = messages.FromError(c.missing(m, row))
 		return reply
 	}
 	reply.Row = row
@@ -127,6 +127,23 @@ func (c *Catalog) stat(m *messages.Stat) *messages.StatReply {
 	reply.ReplicationFactor = cluster.GetReplicationFactor()
 	reply.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(row.Tier), int(cluster.GetReplicationFactor())))
 	return reply
+}
+
+// missing returns the error of a Stat that found nothing, or a delete marker.
+func (c *Catalog) missing(m *messages.Stat, marker *messages.FileRow) error {
+	err := model.Errorf(model.CodeNotFound, "stat", "there is no file %s", m.Path)
+	switch {
+	case m.VersionId == 0:
+		marker = c.cat.Newest(m.Tenant, m.Path)
+	case marker == nil:
+		err = model.Errorf(model.CodeNotFound, "stat", "%s has no such version; it may have expired", m.Path)
+	default:
+		err = model.Errorf(model.CodeNotFound, "stat", "this version of %s is a delete marker and has no content", m.Path)
+	}
+	if marker != nil {
+		return err.With(model.DetailDeleteMarker, rules.MarkerName(marker))
+	}
+	return err
 }
 
 // lost reports whether any extent is known to be gone, so that the reader is
@@ -170,8 +187,8 @@ func (c *Catalog) away(rows []*messages.VolumeRow) (nodes []string) {
 
 func (c *Catalog) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 	reply := &messages.ReadManifestReply{Header: messages.ReplyHeader(m.Header)}
-	row, ok := c.cat.Stat(m.Tenant, m.Path)
-	if !ok || row.Version != m.Version || row.Manifest == 0 {
+	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
+	if row == nil || row.Version != m.Version || row.Manifest == 0 {
 		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "read manifest",
 			"version %d of %s is gone; it was overwritten, moved or deleted while it was being read", m.Version, m.Path))
 		return reply
@@ -183,12 +200,8 @@ func (c *Catalog) manifest(m *messages.ReadManifest) *messages.ReadManifestReply
 }
 
 func (c *Catalog) list(m *messages.List) *messages.ListReply {
-	limit := int(m.Limit)
-	if limit <= 0 || limit > model.MaxListLimit {
-		limit = model.MaxListLimit
-	}
-	reply := &messages.ListReply{Header: messages.ReplyHeader(m.Header)}
-	reply.Files, reply.Prefixes, reply.Next = c.cat.List(m.Tenant, m.Prefix, m.Delimiter, m.After, limit)
+	reply := c.cat.Page(m)
+	reply.Header = messages.ReplyHeader(m.Header)
 	return reply
 }
 
@@ -232,5 +245,6 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 		Header: messages.ReplyHeader(m.Header), Cluster: c.cat.Cluster(), Totals: []*messages.TenantRow{c.cat.Totals()},
 		Volumes: volumes, ConfState: conf, WorkerNodes: nodes, Workers: workers,
 		Applied: c.cat.Applied(), StateHash: c.cat.StateHash(), RaftTerm: c.term, Jobs: c.cat.Jobs(), Tiers: c.cat.TierUse(), RemovedAt: c.cat.RemovedAt(),
+		ExpireAfterMs: uint64(c.cat.ExpireAfter().Milliseconds()),
 	}
 }

@@ -45,6 +45,7 @@ func attributes(req *model.PutRequest, modified int64) *messages.FileAttributes 
 	if req.MustNotExist || req.MustExist || req.IfMatch || req.Source != "" {
 		f.Conditions = &messages.Conditions{
 			MustNotExist: req.MustNotExist, MustExist: req.MustExist, Versions: req.Versions, Source: req.Source, SourceVersion: req.SourceVersion,
+			SameContent: req.SameContent,
 		}
 		if req.IfMatch && !req.MustExist && len(req.Versions) == 0 {
 			f.Conditions.Versions = []uint64{0} // a version no file has: never matches

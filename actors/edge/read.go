@@ -11,8 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-// Extents returns all extents of the version that row describes. It returns not_found if the file has a newer version
-// by now.
+// Extents returns all extents of the version that row describes. It returns not_found if that version is gone.
 func (c *Client) Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error) {
 	if row.Manifest == 0 {
 		return row.Extents, nil
@@ -20,7 +19,7 @@ func (c *Client) Extents(ctx context.Context, tenant, path string, row *messages
 	extents := make([]*messages.Extent, 0, min(row.ManifestExtents, 1<<20))
 	for uint64(len(extents)) < row.ManifestExtents {
 		r, err := consult[*messages.ReadManifestReply](ctx, c, "read manifest", &messages.ReadManifest{
-			Header: &messages.Header{}, Tenant: tenant, Path: path, Version: row.Version, First: uint64(len(extents)),
+			Header: &messages.Header{}, Tenant: tenant, Path: path, Version: row.Version, VersionId: row.VersionID(), First: uint64(len(extents)),
 		})
 		if err != nil {
 			return nil, err
@@ -124,7 +123,7 @@ func (c *Client) putFrom(ctx context.Context, tenant, from string, row *messages
 	if err != nil {
 		return nil, err
 	}
-	req.Body = &extentReader{ctx: ctx, client: c, tenant: tenant, path: from, version: row.Version, extents: extents}
+	req.Body = &extentReader{ctx: ctx, client: c, tenant: tenant, path: from, version: row.Version, id: row.VersionID(), extents: extents}
 	return c.put(ctx, req, modified, max(credit.Small, credit.For(req.Size))) // the content comes from other nodes, perhaps slowly
 }
 
@@ -135,7 +134,7 @@ func (c *Client) Content(ctx context.Context, tenant, path string, row *messages
 	if err != nil {
 		return nil, err
 	}
-	r := &extentReader{ctx: ctx, client: c, tenant: tenant, path: path, version: row.Version, extents: extents}
+	r := &extentReader{ctx: ctx, client: c, tenant: tenant, path: path, version: row.Version, id: row.VersionID(), extents: extents}
 	for r.next < len(extents) && from >= extents[r.next].BodyBytes {
 		from -= extents[r.next].BodyBytes
 		r.next++
@@ -149,7 +148,7 @@ type extentReader struct {
 	ctx          context.Context
 	client       *Client
 	tenant, path string
-	version      uint64
+	version, id  uint64
 	extents      []*messages.Extent // all
 	next         int                // the one being read
 	at           uint64             // within that
@@ -182,7 +181,10 @@ func (r *extentReader) Read(p []byte) (int, error) {
 
 // resolve looks up where the extents of the version are now.
 func (r *extentReader) resolve() error {
-	s, err := r.client.statChecked(r.ctx, r.tenant, r.path)
+	s, err := r.client.stat(r.ctx, &messages.Stat{Header: &messages.Header{CheckedOnly: true}, Tenant: r.tenant, Path: r.path, VersionId: r.id})
+	if model.CodeOf(err) == model.CodeNotFound {
+		s, err = r.client.statChecked(r.ctx, r.tenant, r.path) // was the file replaced, or deleted?
+	}
 	if err != nil {
 		return err
 	}
@@ -254,6 +256,7 @@ func (c *Client) retierOne(ctx context.Context, req *model.RetierRequest, path s
 	}
 	put := rewrite(req.Tenant, path, row, req.Tier)
 	put.IfMatch, put.Versions = true, []uint64{row.Version}
+	put.SameContent = true
 	if _, err := c.putFrom(ctx, req.Tenant, path, row, put, row.ModifiedUnixMs); err != nil {
 		return err
 	}

@@ -103,6 +103,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onMove(ctx, m)
 	case *messages.Compose:
 		g.onCompose(ctx, m)
+	case *messages.EditVersions:
+		g.onEditVersions(ctx, m)
 	case *messages.OpenUpload:
 		g.onOpenUpload(ctx, m)
 	case *messages.UploadPart:

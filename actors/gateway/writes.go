@@ -91,7 +91,7 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 	if err == nil {
 		r.Row = &messages.FileRow{
 			Version: result.Version, SizeBytes: o.file.SizeBytes, Crc32C: o.file.Crc32C, Tier: o.file.Tier, TierAsked: o.file.TierAsked,
-			ModifiedUnixMs: result.ModifiedUnixMs, ContentType: o.file.ContentType, Meta: o.file.Meta,
+			ModifiedUnixMs: result.ModifiedUnixMs, ContentType: o.file.ContentType, Meta: o.file.Meta, Versioned: result.Versioned,
 		}
 		if o.extent != nil {
 			r.InSync = o.inSync
@@ -159,6 +159,25 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 		err = checkFile(file, m.IdempotencyKey)
 	}
 	g.admitChecked(ctx, m.Header, o, err)
+}
+
+// onEditVersions changes a versioning rule or one version of a file.
+func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
+	o := &op{reply: replyMutation}
+	if rule := m.GetRule(); rule != nil {
+		o.lanes = []string{lane(rule.Tenant, rule.Prefix)}
+		o.build = func(*op) *messages.Command {
+			return &messages.Command{Kind: &messages.Command_SetVersioning{SetVersioning: rule}}
+		}
+		g.admitChecked(ctx, m.Header, o, model.CheckTenant(rule.Tenant), model.CheckPrefix(rule.Prefix))
+		return
+	}
+	change := m.GetVersion()
+	o.lanes = []string{lane(change.GetTenant(), change.GetPath())}
+	o.build = func(*op) *messages.Command {
+		return &messages.Command{Kind: &messages.Command_ChangeVersion{ChangeVersion: change}}
+	}
+	g.admitChecked(ctx, m.Header, o, checkName(change.GetTenant(), change.GetPath()))
 }
 
 func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, problems ...error) {

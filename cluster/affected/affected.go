@@ -42,16 +42,14 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 			continue
 		}
 		piece := &messages.AffectedFile{Tenant: n.Tenant, Path: n.Path, Version: n.Version, State: state, Volumes: []uint64{n.Extent.Volume}}
+		row := c.Version(n.Tenant, n.Path, n.Version)
+		piece.SizeBytes, piece.Old = row.GetSizeBytes(), row.Old()
 		if p.Files = Merge(p.Files, piece); len(p.Files) > max(limit, 1) {
 			p.Files = p.Files[:len(p.Files)-1]
 			last := p.Files[len(p.Files)-1]
-			next = catalog.Behind(last.Tenant, last.Path)
+			next = catalog.Behind(last.Tenant, last.Path, c.Version(last.Tenant, last.Path, last.Version))
 			break
 		}
-	}
-	for _, f := range p.Files {
-		row, _ := c.Stat(f.Tenant, f.Path)
-		f.SizeBytes = row.GetSizeBytes()
 	}
 	if at, within, ok := catalog.Among(next); ok && (tenant == "" || at == tenant) {
 		p.Next, p.Within = next, within
@@ -68,6 +66,9 @@ func Merge(files []*messages.AffectedFile, f *messages.AffectedFile) []*messages
 		return append(files, f)
 	}
 	last := files[len(files)-1]
+	if f.Old && f.Version != last.Version {
+		return append(files, f)
+	}
 	last.Version, last.SizeBytes = f.Version, max(last.SizeBytes, f.SizeBytes)
 	last.State = max(last.State, f.State)
 	for _, id := range f.Volumes {

@@ -33,9 +33,12 @@ type Catalog struct {
 	limited  map[string]bool             // tenants with a limit
 	survey   *survey                     // the survey under way, or nil; not part of the state
 	byTier   tierUse
+	rules    map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
+	expiry   *messages.ExpiryRow
 	// removedAt is the index of the newest command that deleted or renamed a client's file, or the index at which this
 	// catalog was loaded. It is not part of the state.
 	removedAt uint64
+	stampedAt uint64 // index of the entry that got the newest stamp; not part of the state
 
 	dirty   []cachedRow
 	buf     []byte           // for encoding
@@ -171,6 +174,10 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 		return c.moveFile(e, k.MoveFile)
 	case *messages.Command_ComposeFile:
 		return c.composeFile(e, k.ComposeFile)
+	case *messages.Command_ChangeVersion:
+		return c.changeVersion(e, k.ChangeVersion)
+	case *messages.Command_Expire:
+		return c.expire(e, k.Expire)
 	case *messages.Command_StageExtents:
 		return c.stageExtents(e, k.StageExtents)
 	case *messages.Command_AbortUpload:
@@ -225,7 +232,7 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 	return c.dispatchOperator(e)
 }
 
-// dispatchOperator is dispatch for decisions of operators about the whole cluster.
+// dispatchOperator is dispatch for decisions of operators.
 func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 	kind := e.cmd.Kind
 	switch k := kind.(type) {
@@ -233,6 +240,8 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 		return c.keepMaster(e, k.KeepMaster)
 	case *messages.Command_RaiseVersion:
 		return c.raiseVersion(e, k.RaiseVersion)
+	case *messages.Command_SetVersioning:
+		return c.setVersioning(e, k.SetVersioning)
 	case *messages.Command_SetQuota:
 		return c.setQuota(k.SetQuota)
 	case *messages.Command_RemoveQuota:

@@ -139,11 +139,11 @@ func (c *Catalog) ownerOf(move *messages.MoveExtents) (*extentOwner, *messages.C
 	if refused := checkName(move.Tenant, move.Path); refused != nil {
 		return nil, refused
 	}
-	key := fileKey(move.Tenant, move.Path)
-	row := c.fileAt(key)
-	if row == nil || row.Version != move.Version {
-		return nil, refuse("file_changed", "current_version", decimal(row.GetVersion()))
+	row := c.Version(move.Tenant, move.Path, move.Version)
+	if row == nil || row.VersionID() != move.Version {
+		return nil, refuse("file_changed", "current_version", decimal(c.Version(move.Tenant, move.Path, 0).GetVersion()))
 	}
+	key := rowKey(move.Tenant, move.Path, row)
 	return &extentOwner{key: key, file: row, tier: row.Tier, manifest: row.Manifest, chunks: map[uint32][]*messages.Extent{}}, nil
 }
 

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"strconv"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -48,10 +49,27 @@ func (c *Catalog) composeFile(e entry, compose *messages.ComposeFile) *messages.
 		}
 	}
 	c.noteRemoval(e, file.Tenant)
-	if old != nil && !itself {
-		c.releaseFile(old)
+	c.endUpload(file)
+	switch {
+	case !itself:
+	case c.ruleFor(file.Tenant, file.Path) == nil:
+		return c.setFile(e, file, key, old, row)
+	default: // the version with the old attributes needs the content, too
+		c.share(row, e.index)
 	}
-	return c.setFile(e, file, key, old, row)
+	return c.replaceFile(e, file, key, old, row)
+}
+
+// endUpload removes the record of the multipart upload that a file completes. A second complete, an abort and a late
+// part all find it gone.
+func (c *Catalog) endUpload(file *messages.FileAttributes) {
+	record := file.Conditions.GetSource()
+	if !c.since(3) || !strings.HasPrefix(record, model.UploadsDir) || record == file.Path {
+		return
+	}
+	if row := c.fileAt(fileKey(file.Tenant, record)); row != nil {
+		c.dropRow(file.Tenant, record, row)
+	}
 }
 
 // composeParts returns the files that a command names, or refuses it if they cannot form the described file.
@@ -71,6 +89,8 @@ func (c *Catalog) composeParts(file *messages.FileAttributes, compose *messages.
 		switch {
 		case p.row.GetVersion() != named.GetVersion() || p.row == nil || seen[path]:
 			return nil, refuse("source_changed", "current_version", decimal(p.row.GetVersion()))
+		case c.ruleFor(file.Tenant, path) != nil && (path != file.Path || len(compose.Parts) > 1):
+			return nil, refuse("bad_field", "field", "directory") // its parts would vanish from their history
 		case p.row.SizeBytes > 0 && p.row.Tier != file.Tier:
 			return nil, refuse("bad_field", "field", "tier")
 		case c.lostSince(p.row.Version, p.row.Extents, p.row.Manifest) != 0:

@@ -71,6 +71,9 @@ func (c *Catalog) deleteFile(e entry, del *messages.DeleteFile) *messages.Comman
 	if refused := checkConditions(del.Conditions, old); refused != nil {
 		return refused
 	}
+	if c.ruleFor(del.Tenant, del.Path) != nil && (old != nil || del.Conditions.GetMarkMissing()) {
+		return c.markDeleted(e, del.Tenant, del.Path, old)
+	}
 	if old == nil {
 		return refuse("no_file")
 	}
@@ -108,7 +111,10 @@ func (c *Catalog) moveFile(e entry, move *messages.MoveFile) *messages.CommandRe
 	if old != nil && !move.Overwrite {
 		return refuse("target_exists", "current_version", decimal(old.Version))
 	}
-	row.Version = e.index
+	if c.ruleFor(move.Tenant, move.From) != nil || c.ruleFor(move.Tenant, move.To) != nil {
+		return c.moveVersioned(e, move, row, old)
+	}
+	renew(row, e.index)
 	c.remove(from)
 	c.noteRemoval(e, move.Tenant)
 	c.setRow(to, row)
@@ -131,12 +137,21 @@ func (c *Catalog) checkReplace(file *messages.FileAttributes, old *messages.File
 	if refused := c.checkTierAsked(file); refused != nil {
 		return refused
 	}
-	t := c.tenants[file.Tenant]
-	more := quota.Charge(c.cluster, file.Tier, file.SizeBytes) - quota.Charged(old) - freed
+	if sameContent(file, old) {
+		freed += quota.Charged(old)
+	} else {
+		freed += c.freedBy(file.Tenant, file.Path, old)
+	}
+	return c.checkQuota(file.Tenant, quota.Charge(c.cluster, file.Tier, file.SizeBytes)-freed)
+}
+
+// checkQuota refuses to raise a tenant's usage above its limit.
+func (c *Catalog) checkQuota(name string, more int64) *messages.CommandResult {
+	t := c.tenants[name]
 	if t == nil || quota.Fits(t.row, more) {
 		return nil
 	}
-	return refuse("quota", "tenant", file.Tenant, "limit_bytes", signed(t.row.LimitBytes),
+	return refuse("quota", "tenant", name, "limit_bytes", signed(t.row.LimitBytes),
 		"used_bytes", signed(t.row.UsedBytes), "asked_bytes", signed(more))
 }
 
@@ -161,8 +176,17 @@ func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileR
 	return row
 }
 
-// replaceFile stores a checked row and releases what old referred to.
+// replaceFile stores a checked row and releases what old referred to, unless versioning keeps it.
 func (c *Catalog) replaceFile(e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow) *messages.CommandResult {
+	switch {
+	case c.ruleFor(file.Tenant, file.Path) == nil:
+	case sameContent(file, old):
+		row.FirstVersion, row.Versioned, row.StoredStamp = old.VersionID(), old.Versioned, old.StoredStamp
+	default:
+		res := c.addVersion(e, file.Tenant, file.Path, old, row)
+		c.remember(e, file, res)
+		return res
+	}
 	if old != nil {
 		c.releaseFile(old)
 	}
@@ -171,6 +195,7 @@ func (c *Catalog) replaceFile(e entry, file *messages.FileAttributes, key string
 
 // setFile stores a checked row without releasing what old referred to.
 func (c *Catalog) setFile(e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow) *messages.CommandResult {
+	c.noteUpload(file, row)
 	c.setRow(key, row)
 	c.charge(file.Tenant, row, old)
 	res := fileResult(row, old)
@@ -237,5 +262,6 @@ func (c *Catalog) checkSource(file *messages.FileAttributes) *messages.CommandRe
 func fileResult(row, old *messages.FileRow) *messages.CommandResult {
 	return &messages.CommandResult{
 		Version: row.Version, Created: old == nil, ModifiedUnixMs: row.ModifiedUnixMs, Tier: row.Tier,
+		Versioned: row.Versioned, DeleteMarker: row.DeleteMarker,
 	}
 }

@@ -3,6 +3,8 @@ package catalog
 import (
 	"strconv"
 	"strings"
+
+	"tiercel/messages"
 )
 
 // Keys of the rows, as messages/rows.proto describes them. There are two more: `a` has the applied index, and
@@ -10,6 +12,7 @@ import (
 const (
 	keyApplied = "a"
 	keyCluster = "c"
+	keyExpiry  = "x"
 
 	prefixFile        = "f/"
 	prefixJob         = "b/"
@@ -17,6 +20,8 @@ const (
 	prefixIdempotency = "i/"
 	prefixAge         = "j/"
 	prefixManifest    = "m/"
+	prefixNull        = "n/"
+	prefixRule        = "p/"
 	prefixSession     = "s/"
 	prefixTenant      = "t/"
 	prefixUpload      = "u/"
@@ -30,6 +35,37 @@ func workerKey(node string) string              { return prefixWorker + node }
 func idempotencyKey(tenant, key string) string  { return prefixIdempotency + tenant + "\x00" + key }
 func ageKey(tenant string, index uint64) string { return agePrefix(tenant) + hex(index, 16) }
 func agePrefix(tenant string) string            { return prefixAge + tenant + "\x00" }
+
+func ruleKey(tenant, prefix string) string { return prefixRule + tenant + "\x00" + prefix }
+func nullKey(tenant, path string) string   { return prefixNull + tenant + "\x00" + path }
+
+// Old versions are file rows, so quotas, compaction and checks treat them as files. Their keys follow those of the
+// tenant's current files, by path, and for each path newest first.
+const (
+	oldBegin = "~"
+	oldEnd   = "\x01" // lower than every character of a path
+	pastPath = "\x02" // path+pastPath comes after all keys of a path and before those of the next one
+)
+
+func oldPrefix(tenant, path string) string         { return fileKey(tenant, oldBegin+path+oldEnd) }
+func oldKey(tenant, path string, id uint64) string { return oldPrefix(tenant, path) + hex(^id, 16) }
+
+// rowKey returns the key of a current or old version.
+func rowKey(tenant, path string, row *messages.FileRow) string {
+	if row.Old() {
+		return oldKey(tenant, path, row.VersionID())
+	}
+	return fileKey(tenant, path)
+}
+
+// SplitFileKey returns tenant and path from the key of a file row without its "f/". The row may be an old version.
+func SplitFileKey(rest string) (tenant, path string) {
+	tenant, path, _ = strings.Cut(rest, "\x00")
+	if name, old := strings.CutPrefix(path, oldBegin); old {
+		path, _, _ = strings.Cut(name, oldEnd)
+	}
+	return tenant, path
+}
 
 // idKey returns the key of a row with a number as its name.
 func idKey(prefix string, id uint64) string { return prefix + hex(id, 16) }

@@ -32,6 +32,10 @@ const (
 	MaxLimitedTenants = 100_000
 	// MaxIdempotencyKeysPerTenant bounds what bootstrap may ask for.
 	MaxIdempotencyKeysPerTenant = 1 << 20
+	// MaxRulesPerTenant bounds the versioning rules of a tenant.
+	MaxRulesPerTenant = 1_000
+	// expiryRowsPerEntry bounds the rows that one Expire reads.
+	expiryRowsPerEntry = 1_000
 	// garbageChunksPerEntry bounds the manifest rows that one entry releases.
 	garbageChunksPerEntry = 8
 )

@@ -77,7 +77,7 @@ func (l *lister) group(path string) string {
 func (l *lister) walk(from string) (again string, more bool) {
 	l.c.ix.Ascend(l.root+from, func(key, value string) bool {
 		path, ok := strings.CutPrefix(key, l.root)
-		if !ok || !strings.HasPrefix(path, l.prefix) {
+		if !ok || !strings.HasPrefix(path, l.prefix) || strings.HasPrefix(path, oldBegin) {
 			return false
 		}
 		if l.room == 0 {

@@ -30,6 +30,8 @@ func NewAs(ix kv.Index, knows uint32) *Catalog {
 		uploads:  map[uint64]*upload{},
 		jobs:     map[uint64]*messages.JobRow{},
 		limited:  map[string]bool{},
+		rules:    map[string]map[string]*messages.VersioningRow{},
+		expiry:   &messages.ExpiryRow{},
 	}
 	ix.Ascend("", func(key, value string) bool {
 		c.hash.add(key, value)
@@ -56,6 +58,8 @@ func (c *Catalog) load(key, value string) bool {
 		if c.decode(key, value, c.cluster) {
 			c.checkVersion(c.cluster.ClusterVersion)
 		}
+	case key == keyExpiry:
+		c.decode(key, value, c.expiry)
 	case len(key) > 2 && key[1] == '/':
 		c.loadRow(key[:2], key[2:], value)
 	default:
@@ -73,7 +77,12 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		if err := c.useOf(tenant).addRow(c.scratch); err != nil {
 			c.halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot: %w", prefix+rest, err)
 		}
-	case prefixManifest, prefixIdempotency, prefixAge:
+	case prefixManifest, prefixIdempotency, prefixAge, prefixNull:
+	case prefixRule:
+		tenant, _, _ := strings.Cut(rest, "\x00")
+		row := &messages.VersioningRow{}
+		c.decode(prefix+rest, value, row)
+		c.cacheRule(tenant, row)
 	case prefixGarbage:
 		c.garbage++
 	case prefixWorker:

@@ -37,8 +37,10 @@ func parseNamed(after string) (key string, chunk uint32) {
 // FilesOf returns the position of Named before the files of a tenant.
 func FilesOf(tenant string) string { return fileKey(tenant, "") + "\x00" + hex(0, 8) }
 
-// Behind returns the position of Named after a file.
-func Behind(tenant, path string) string { return fileKey(tenant, path) + "\x00\x00" + hex(0, 8) }
+// Behind returns the position of Named after a version of a file.
+func Behind(tenant, path string, row *messages.FileRow) string {
+	return rowKey(tenant, path, row) + "\x00\x00" + hex(0, 8)
+}
 
 // Among returns the tenant whose files a position of Named is among. ok is false at the end and among the uploads.
 // within reports whether the position is inside of a file's manifest.
@@ -137,8 +139,8 @@ func (w *namedWalk) row(prefix, rest, value string) (owner namedOwner, manifest 
 	if !w.c.decode(prefix+rest, value, row) {
 		return owner, 0
 	}
-	tenant, path, _ := strings.Cut(rest, "\x00")
-	owner.named = &messages.NamedExtent{Tenant: tenant, Path: path, Version: row.Version}
+	tenant, path := SplitFileKey(rest)
+	owner.named = &messages.NamedExtent{Tenant: tenant, Path: path, Version: row.VersionID()}
 	w.take(owner.named, 0, row.Extents)
 	return owner, row.Manifest
 }

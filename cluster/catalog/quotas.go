@@ -69,7 +69,7 @@ func (c *Catalog) Limited() []string {
 }
 
 // Raises returns a tenant's row, or nil, and by how many bytes a write would raise the tenant's usage. The number may
-// be negative.
+// be negative. It assumes that the replaced file is freed; if versioning keeps it, the commit may still be refused.
 func (c *Catalog) Raises(tenant, path string, fileTier uint32, size uint64) (row *messages.TenantRow, more int64) {
 	row, _ = c.Tenant(tenant)
 	return row, quota.Charge(c.cluster, fileTier, size) - quota.Charged(c.fileAt(fileKey(tenant, path)))

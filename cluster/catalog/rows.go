@@ -126,3 +126,12 @@ func (c *Catalog) ascend(prefix string, fn func(rest, value string) bool) {
 		return ok && fn(rest, value)
 	})
 }
+
+// seek returns the first row whose key is at least from. The key is empty if there is none.
+func (c *Catalog) seek(from string) (key, value string) {
+	c.ix.Ascend(from, func(k, v string) bool {
+		key, value = k, v
+		return false
+	})
+	return key, value
+}

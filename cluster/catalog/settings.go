@@ -31,6 +31,9 @@ func (c *Catalog) setSettings(e entry, set *messages.SetSettings) *messages.Comm
 	row.Settings = proto.CloneOf(set.Settings)
 	row.Settings.Version = e.index
 	c.setCluster(row)
+	if c.expiry.StepMs != 0 {
+		c.expireWithin(row.Settings.UploadExpirySeconds)
+	}
 	return &messages.CommandResult{Version: e.index}
 }
 

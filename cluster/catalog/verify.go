@@ -227,6 +227,12 @@ func (a *audit) caches() {
 			a.problem("session %d has %d uploads in the rows", id, s.uploads)
 		}
 	}
+	sameRules := func(x, y map[string]*messages.VersioningRow) bool {
+		return maps.EqualFunc(x, y, func(x, y *messages.VersioningRow) bool { return proto.Equal(x, y) })
+	}
+	if !maps.EqualFunc(c.rules, fresh.rules, sameRules) || !proto.Equal(c.expiry, fresh.expiry) {
+		a.problem("the versioning rules or the expiry clock differ from their rows")
+	}
 	if !maps.Equal(c.limited, fresh.limited) {
 		a.problem("the tenants with a limit differ from the rows")
 	}

@@ -12,7 +12,7 @@ import (
 
 // row checks one row and adds it to the sums.
 func (a *audit) row(key, value string) {
-	if key == keyApplied || key == keyCluster {
+	if key == keyApplied || key == keyCluster || key == keyExpiry {
 		return
 	}
 	if len(key) < 3 || key[1] != '/' {
@@ -43,7 +43,9 @@ func (a *audit) row(key, value string) {
 		a.idempotencyRow(key, rest, value)
 	case prefixAge:
 		a.ageRow(key, rest, value)
-	case prefixTenant, prefixSession, prefixVolume, prefixWorker, prefixJob: // compared with the caches
+	case prefixNull:
+		a.nullRow(key, rest)
+	case prefixRule, prefixTenant, prefixSession, prefixVolume, prefixWorker, prefixJob: // compared with the caches
 	default:
 		a.problem("row %q is of no known kind", key)
 	}
@@ -69,14 +71,15 @@ func (a *audit) owns(key string, id, extents, size uint64) {
 }
 
 func (a *audit) fileRow(key, rest, value string) {
-	tenant, path, ok := strings.Cut(rest, "\x00")
-	if !ok || checkOwner(tenant) != nil || model.CheckPath(path) != nil {
+	tenant, path := SplitFileKey(rest)
+	if checkOwner(tenant) != nil || model.CheckPath(path) != nil {
 		a.problem("row %q is not that of a file", key)
 	}
 	row := &messages.FileRow{}
 	if !a.decode(key, value, row) {
 		return
 	}
+	a.versionRow(key, tenant, path, row)
 	t := sum(a.usage, tenant)
 	t.Files++
 	t.UsedBytes += quota.Charged(row)
@@ -101,6 +104,28 @@ func (a *audit) fileRow(key, rest, value string) {
 	}
 	if held != row.SizeBytes || len(row.Extents) > MaxInlineExtents || row.ManifestExtents != 0 {
 		a.problem("file %q has %d bytes, and its %d extents hold %d", key, row.SizeBytes, len(row.Extents), held)
+	}
+}
+
+// versionRow checks the place of a row in the history of its path.
+func (a *audit) versionRow(key, tenant, path string, row *messages.FileRow) {
+	switch c := a.c; {
+	case key != rowKey(tenant, path, row):
+		a.problem("row %q belongs at %q", key, rowKey(tenant, path, row))
+	case !row.Old():
+	case c.ruleFor(tenant, path) == nil:
+		a.problem("old version %q has no versioning rule", key)
+	case !row.Versioned && c.Version(tenant, path, model.NullVersion).VersionID() != row.VersionID():
+		a.problem("old version %q is not the one null version of its path", key)
+	case !row.DeleteMarker && c.Newest(tenant, path).VersionID() <= row.VersionID():
+		a.problem("old version %q has no newer version or delete marker", key)
+	}
+}
+
+func (a *audit) nullRow(key, rest string) {
+	tenant, path := SplitFileKey(rest)
+	if row := a.c.oldNull(tenant, path); row == nil || row.Versioned {
+		a.problem("row %q names no null version", key)
 	}
 }
 

@@ -100,7 +100,7 @@ func deadShare(row *messages.VolumeRow) float64 {
 	if row.SealedEnd == 0 {
 		return 0
 	}
-	return 1 - float64(row.LiveBytes)/float64(row.SealedEnd)
+	return max(0, 1-float64(row.LiveBytes)/float64(row.SealedEnd)) // records that versions share count twice
 }
 
 // Damaged reports whether a volume has content and every copy that could have it is

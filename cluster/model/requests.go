@@ -15,6 +15,7 @@ type PutRequest struct {
 	IfMatch        bool              // an If-Match header was sent (Versions may be empty: never matches)
 	Source         string            // of a copy: the path whose content this is, which must still be at SourceVersion
 	SourceVersion  uint64
+	SameContent    bool // it replaces a file by the same content in another tier, and leaves no old version
 	IdempotencyKey string
 	Size           int64   // declared length, or -1 when unknown (chunked)
 	Checksum       *uint32 // expected crc32c, or nil

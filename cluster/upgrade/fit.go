@@ -12,7 +12,8 @@ import (
 //
 //	1  the first
 //	2  copies depend on their source, masters leave out numbers, a wrong clock ends no licence
-const Newest = 2
+//	3  old versions of files; multipart uploads end in one command, and expire
+const Newest = 3
 
 // Fit returns a command as a cluster of a version may log it: itself, or a copy without what older
 // nodes do without. What they cannot do without is refused with conflict: the cluster has to be

@@ -69,25 +69,25 @@ func TestStand_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 		}
 		return out
 	}
-	all := Of(cluster, nodes, rows(2, 2, 9))
+	all := Of(cluster, nodes, rows(Newest, Newest, 9))
 	assert.Equal(t, Stand{Version: 1, Known: Newest}, all)
 	assert.True(t, all.Due(nil))
 	assert.False(t, all.Due(&messages.Settings{HoldVersion: true}))
 
 	for _, oldest := range []uint64{0, 1} {
-		s := Of(cluster, nodes, rows(2, oldest, 2))
+		s := Of(cluster, nodes, rows(Newest, oldest, Newest))
 		assert.Equal(t, Stand{Version: 1, Known: 1, Older: []string{"b"}}, s)
 		assert.False(t, s.Due(nil))
 	}
-	assert.Contains(t, Of(cluster, nodes, rows(1, 2, 1)).Notice(nil), "until a, c runs")
+	assert.Contains(t, Of(cluster, nodes, rows(1, Newest, 1)).Notice(nil), "until a, c runs")
 	assert.Contains(t, all.Notice(&messages.Settings{HoldVersion: true}), "upgrade.hold=false")
 	assert.Empty(t, all.Notice(nil))
-	assert.Empty(t, Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes, rows(2, 2, 2)).Notice(&messages.Settings{HoldVersion: true}))
-	gone := rows(2, 1, 2)
+	assert.Empty(t, Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes, rows(Newest, Newest, Newest)).Notice(&messages.Settings{HoldVersion: true}))
+	gone := rows(Newest, 1, Newest)
 	gone[1].State = messages.WorkerState_LEFT
 	assert.True(t, Of(cluster, nodes, gone).Due(nil))
 	gone[1].State = messages.WorkerState_DECOMMISSIONED // it may come back, with what it holds
 	assert.False(t, Of(cluster, nodes, gone).Due(nil))
-	assert.False(t, Of(&messages.ClusterRow{ClusterVersion: 2}, nodes, rows(2, 2, 2)).Due(nil))
+	assert.False(t, Of(&messages.ClusterRow{ClusterVersion: 2}, nodes, rows(Newest, Newest, Newest)).Due(nil))
 	assert.False(t, Of(nil, nil, nil).Due(nil), "there is no cluster yet")
 }

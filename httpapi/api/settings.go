@@ -17,6 +17,7 @@ type Config struct {
 	// Bytes a second that one node reads to check its copies; 0: no scrub by itself.
 	ScrubBytesPerSecond int64         `json:"scrub_bytes_per_second"`
 	Upgrade             ConfigUpgrade `json:"upgrade"`
+	Uploads             ConfigUploads `json:"uploads"`
 	// Version is the log index of the last change.
 	Version uint64 `json:"version"`
 	// WithoutEffect are settings that are on and do nothing at the licence level in force.
@@ -83,4 +84,11 @@ type ConfigUpgrade struct {
 	// Whether the cluster keeps its version though all nodes know a newer one, so that a node
 	// can go back to its older program.
 	Hold bool `json:"hold"`
+}
+
+// ConfigUploads has the settings below uploads.
+type ConfigUploads struct {
+	// A multipart upload that got no part for this long is aborted, and its space is freed;
+	// 0: never.
+	ExpireAfterSeconds int64 `json:"expire_after_seconds"`
 }

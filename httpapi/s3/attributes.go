@@ -38,7 +38,7 @@ func etagOf(row *messages.FileRow) string {
 	if etag := row.Meta[metaETag]; etag != "" {
 		return `"` + etag + `"`
 	}
-	return fmt.Sprintf(`"%024x%08x-1"`, row.Version, row.Crc32C)
+	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.Crc32C)
 }
 
 // attributes are what S3 keeps beside the content of an object.

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	ownDir      = "/.s3/"
+	ownDir      = model.RecordsDir
 	bucketsDir  = ownDir + "buckets/"
 	bucketKnown = 5 * time.Second // how long this node believes that a bucket is there
 	maxKnown    = 10_000
@@ -66,9 +66,9 @@ func (c *caller) need(ctx context.Context, bucket string) error {
 	return err
 }
 
-// empty reports whether there is no file in a bucket.
+// empty reports whether a bucket has no file, old version or delete marker.
 func (c *caller) empty(ctx context.Context, bucket string) (bool, error) {
-	page, err := c.entries(ctx, &messages.List{Prefix: "/" + bucket + "/", Limit: 1})
+	page, err := c.entries(ctx, &messages.List{Prefix: "/" + bucket + "/", Of: messages.List_VERSIONS, Limit: 1})
 	return err == nil && len(page.Files) == 0, err
 }
 
@@ -177,6 +177,9 @@ func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
 	if !empty {
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, bucket)
 	}
+	if err := c.endVersioning(ctx, bucket); err != nil {
+		return f.failure(err)
+	}
 	f.buckets.set(c.tenant+"/"+bucket, false)
 	if _, err = f.Store.Delete(ctx, c.tenant, bucketsDir+bucket, nil); isNotFound(err) {
 		return s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
@@ -185,11 +188,6 @@ func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
 }
 
 // What follows the library asks before it serves a request, or clients ask to find out what a bucket has.
-
-// GetBucketVersioning says that only the newest version of an object is kept.
-func (f *files) GetBucketVersioning(context.Context, string) (out s3response.GetBucketVersioningOutput, err error) {
-	return out, nil
-}
 
 // GetObjectLockConfiguration says that there is none.
 func (f *files) GetObjectLockConfiguration(_ context.Context, bucket string) ([]byte, error) {

@@ -17,16 +17,17 @@ import (
 // CopyObject stores the content of one object as another. With REPLACE and nothing but itself as its source an object
 // gets other attributes, and its content stays where it is.
 func (f *files) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (out s3response.CopyObjectOutput, err error) {
-	row, err := f.copyObject(ctx, &in)
+	row, err := f.copyObject(ctx, &in, &out)
 	if err != nil {
 		return out, f.failure(err)
 	}
 	out.CopyObjectResult = &s3response.CopyObjectResult{ETag: new(etagOf(row)), LastModified: modified(row)}
+	out.VersionId = textOrNil(versionHeader(row))
 	setChecksum(out.CopyObjectResult, row)
 	return out, nil
 }
 
-func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput) (*messages.FileRow, error) {
+func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, out *s3response.CopyObjectOutput) (*messages.FileRow, error) {
 	c, err := f.caller(ctx, model.RoleReadWrite)
 	if err != nil {
 		return nil, err
@@ -40,6 +41,8 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput) 
 	if err != nil {
 		return nil, err
 	}
+	out.CopySourceVersionId = textOrNil(versionHeader(row))
+	byVersion := strings.Contains(*in.CopySource, "?versionId=")
 	path, err := pathOf(*in.Bucket, *in.Key)
 	if err != nil {
 		return nil, err
@@ -64,14 +67,21 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput) 
 		meta = with(meta, map[string]string{metaTags: tags})
 	}
 	if source == path && uint32(tier) == row.TierAsked {
-		if !replaces && in.TaggingDirective != types.TaggingDirectiveReplace {
+		switch same := !replaces && in.TaggingDirective != types.TaggingDirectiveReplace; {
+		case same && row.Old():
+			return c.restore(ctx, path, row)
+		case same && !byVersion:
 			return nil, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
+		case !row.Old():
+			return c.change(ctx, path, row, kind, meta)
 		}
-		return c.change(ctx, path, row, kind, meta)
 	}
 	body, err := f.Store.Content(ctx, c.tenant, source, row, 0)
 	if err != nil {
 		return nil, err
+	}
+	if byVersion {
+		source = "" // the copy is of that version, whether or not it is still the current one
 	}
 	return c.put(ctx, &model.PutRequest{
 		Tenant: c.tenant, Path: path, Tier: tier, ContentType: kind, Meta: meta, Size: int64(row.SizeBytes), Checksum: &row.Crc32C,
@@ -85,9 +95,6 @@ func (c *caller) source(ctx context.Context, header string, owner *string, condi
 	if err != nil {
 		return "", nil, err
 	}
-	if version != "" && version != "null" {
-		return "", nil, s3err.GetNoSuchVersionErr(key, version)
-	}
 	if owner != nil && *owner != "" && *owner != c.tenant {
 		return "", nil, s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
@@ -97,8 +104,8 @@ func (c *caller) source(ctx context.Context, header string, owner *string, condi
 	if path, err = pathOf(bucket, key); err != nil {
 		return "", nil, s3err.GetAPIError(s3err.ErrNoSuchKey)
 	}
-	if row, err = c.stat(ctx, path); err != nil {
-		return "", nil, err
+	if row, err = c.statVersion(ctx, path, version); err != nil {
+		return "", nil, versionError(ctx, err, key, version)
 	}
 	return path, row, backend.EvaluatePreconditions(etagOf(row), *modified(row), conditions)
 }
@@ -109,6 +116,19 @@ func (c *caller) change(ctx context.Context, path string, row *messages.FileRow,
 	return c.compose(ctx, &messages.ComposeFile{Directory: dir, Parts: []*messages.ComposePart{{Name: name, Version: row.Version}}, File: &messages.FileAttributes{
 		Tenant: c.tenant, Path: path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: kind, Meta: meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
 	}})
+}
+
+// restore makes an old version the current one, as a new version. Its content is not copied.
+func (c *caller) restore(ctx context.Context, path string, row *messages.FileRow) (*messages.FileRow, error) {
+	result, err := c.Store.ChangeVersion(ctx, &messages.ChangeVersion{
+		Tenant: c.tenant, Path: path, VersionId: row.VersionID(), Action: messages.ChangeVersion_RESTORE,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &messages.FileRow{
+		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs, Crc32C: row.Crc32C, Meta: row.Meta,
+	}, nil
 }
 
 // compose makes a file of others and returns its row.
@@ -124,27 +144,33 @@ func (c *caller) compose(ctx context.Context, m *messages.ComposeFile) (*message
 	f := m.File
 	return &messages.FileRow{
 		Version: result.Version, SizeBytes: f.SizeBytes, Crc32C: f.Crc32C, Tier: f.Tier, TierAsked: f.TierAsked, ModifiedUnixMs: result.ModifiedUnixMs,
-		ContentType: f.ContentType, Meta: f.Meta,
+		ContentType: f.ContentType, Meta: f.Meta, Versioned: result.Versioned,
 	}, nil
 }
 
 // GetObjectTagging returns the tags of an object.
-func (f *files) GetObjectTagging(ctx context.Context, bucket, object, _ string) (map[string]string, error) {
-	_, _, row, err := f.object(ctx, bucket, object, model.RoleReadOnly)
+func (f *files) GetObjectTagging(ctx context.Context, bucket, object, version string) (map[string]string, error) {
+	_, _, row, err := f.object(ctx, bucket, object, version, model.RoleReadOnly)
 	if err != nil {
 		return nil, f.failure(err)
 	}
 	return backend.ParseObjectTags(row.Meta[metaTags])
 }
 
-// PutObjectTagging replaces the tags of an object.
-func (f *files) PutObjectTagging(ctx context.Context, bucket, object, _ string, tags map[string]string) error {
-	c, path, row, err := f.object(ctx, bucket, object, model.RoleReadWrite)
+// PutObjectTagging replaces the tags of an object. Its version, ETag and time stay.
+func (f *files) PutObjectTagging(ctx context.Context, bucket, object, version string, tags map[string]string) error {
+	c, path, row, err := f.object(ctx, bucket, object, version, model.RoleReadWrite)
 	if err != nil {
 		return f.failure(err)
 	}
-	_, err = c.change(ctx, path, row, row.ContentType, tagged(row.Meta, tags))
-	return f.failure(err)
+	change := &messages.ChangeVersion{
+		Tenant: c.tenant, Path: path, Action: messages.ChangeVersion_SET_META, MetaName: metaTags, MetaValue: tagged(nil, tags)[metaTags],
+	}
+	if version != "" {
+		change.VersionId = row.VersionID()
+	}
+	_, err = c.Store.ChangeVersion(ctx, change)
+	return f.failure(versionError(ctx, err, object, version))
 }
 
 // tagged returns metadata with other tags.

@@ -3,7 +3,9 @@ package s3
 import (
 	"context"
 	"encoding/base64"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -14,11 +16,21 @@ import (
 	"tiercel/messages"
 )
 
+// listing asks for one page of a bucket.
+type listing struct {
+	bucket, prefix, delimiter string
+	after                     string // a key or a common prefix; empty: from the start
+	afterVersion              string // of that key; empty: after all its versions
+	most                      int32
+	of                        messages.List_Of
+}
+
 // page is one page of a bucket.
 type page struct {
-	objects  []s3response.Object
+	files    []*messages.ListedFile
+	objects  []s3response.Object // one for each file
 	prefixes []types.CommonPrefix
-	next     string // path of the last entry if there are more; empty: this was the end
+	next     string // the last key or common prefix if there are more; empty: this was the end
 }
 
 // entries returns one page of the tenant's files. Without a master it returns no_master, not an older list: an entry
@@ -28,23 +40,27 @@ func (c *caller) entries(ctx context.Context, req *messages.List) (*messages.Lis
 	return c.Store.List(ctx, req)
 }
 
-// list reads one page: what begins with prefix and comes behind the path after.
-func (f *files) list(ctx context.Context, bucket, prefix, delimiter, after string, most int32) (*page, error) {
-	c, err := f.bucket(ctx, bucket)
+// list reads one page, in the order of keys.
+func (f *files) list(ctx context.Context, l listing) (*page, error) {
+	c, err := f.bucket(ctx, l.bucket)
 	if err != nil {
 		return nil, err
 	}
-	root, p := "/"+bucket+"/", &page{}
-	if possible := model.CheckPrefix(root+prefix) == nil; most <= 0 || !possible {
+	if !utf8.ValidString(l.after) || !utf8.ValidString(l.delimiter) {
+		return nil, model.Errorf(model.CodeInvalidArgument, "list", "the marker or the delimiter is not valid UTF-8")
+	}
+	bucket, root, p := l.bucket, "/"+l.bucket+"/", &page{}
+	if possible := model.CheckPrefix(root+l.prefix) == nil; l.most <= 0 || !possible {
 		return p, nil // nothing begins so
 	}
-	if after != "" && delimiter != "" {
-		if done, err := c.restOfGroup(ctx, p, bucket, prefix, delimiter, &after, most); done || err != nil {
-			return p, err
-		}
-		most -= int32(len(p.prefixes))
+	req := &messages.List{
+		Prefix: root + l.prefix, Delimiter: strings.Clone(l.delimiter), After: root + l.after, Limit: uint32(l.most), Of: l.of,
+		DirectoryFile: directoryFile,
 	}
-	reply, err := c.entries(ctx, &messages.List{Prefix: root + prefix, Delimiter: delimiter, After: after, Limit: uint32(most)})
+	if req.AfterVersion, err = c.resumeBelow(ctx, l); err != nil {
+		return nil, err
+	}
+	reply, err := c.entries(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -59,27 +75,32 @@ func (f *files) list(ctx context.Context, bucket, prefix, delimiter, after strin
 	for _, dir := range reply.Prefixes {
 		p.prefixes = append(p.prefixes, types.CommonPrefix{Prefix: new(dir[len(root):])})
 	}
-	p.next = reply.Next
+	p.files, p.next = reply.Files, strings.TrimPrefix(reply.Next, root)
 	return p, nil
 }
 
-// restOfGroup lists the group that a page begins within: a client may name any key to go on behind, and what follows
-// it in its group is still to be told. List would pass over all of the group.
-func (c *caller) restOfGroup(ctx context.Context, p *page, bucket, prefix, delimiter string, after *string, most int32) (done bool, err error) {
-	root := "/" + bucket + "/"
-	rest, inside := strings.CutPrefix(*after, root+prefix)
-	at := strings.Index(rest, delimiter)
-	if !inside || at < 0 || at+len(delimiter) == len(rest) {
-		return false, nil
+// resumeBelow returns List.after_version for the markers of a listing.
+func (c *caller) resumeBelow(ctx context.Context, l listing) (uint64, error) {
+	if l.afterVersion == "" {
+		_, rest, grouped := strings.Cut(strings.TrimPrefix(l.after, l.prefix), l.delimiter)
+		if grouped && rest != "" {
+			return 1, nil // a key inside of a common prefix, which is listed if more keys follow
+		}
+		return 0, nil
 	}
-	group := root + prefix + rest[:at+len(delimiter)]
-	reply, err := c.entries(ctx, &messages.List{Prefix: group, After: *after, Limit: 1})
-	if err != nil || len(reply.Files) == 0 {
-		return false, err
+	id, err := parseVersion(l.afterVersion)
+	if id != model.NullVersion {
+		return id, err
 	}
-	p.prefixes = append(p.prefixes, types.CommonPrefix{Prefix: new(group[len(root):])})
-	*after, p.next = group, group
-	return most == 1, nil
+	path, err := pathOf(l.bucket, l.after)
+	if err != nil {
+		return 0, err
+	}
+	row, err := c.statVersion(ctx, path, nullVersion)
+	if isNotFound(err) { // the client has deleted it since; repeating versions is better than missing some
+		return model.NullVersion, nil
+	}
+	return row.VersionID(), err
 }
 
 const defaultKeys = 1000
@@ -94,16 +115,8 @@ func keysWanted(most *int32) int32 {
 // ListObjects lists a bucket as clients of the first version want it: the next page begins behind a key.
 func (f *files) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (out s3response.ListObjectsResult, err error) {
 	prefix, delimiter, marker := backend.GetStringFromPtr(in.Prefix), backend.GetStringFromPtr(in.Delimiter), backend.GetStringFromPtr(in.Marker)
-	most, after := keysWanted(in.MaxKeys), ""
-	if marker != "" {
-		after = "/" + *in.Bucket + "/" + marker
-		// A marker that ends with "/" is a group, unless it is the key of a directory.
-		rest := strings.TrimPrefix(marker, prefix)
-		if strings.HasSuffix(marker, "/") && (delimiter == "" || !strings.Contains(rest, delimiter)) {
-			after += directoryFile
-		}
-	}
-	p, err := f.list(ctx, *in.Bucket, prefix, delimiter, after, most)
+	most := keysWanted(in.MaxKeys)
+	p, err := f.list(ctx, listing{bucket: *in.Bucket, prefix: prefix, delimiter: delimiter, after: marker, most: most})
 	if err != nil {
 		return out, f.failure(err)
 	}
@@ -112,25 +125,24 @@ func (f *files) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (out s
 		IsTruncated: new(p.next != ""), Contents: p.objects, CommonPrefixes: p.prefixes,
 	}
 	if p.next != "" {
-		out.NextMarker = new(keyOf(*in.Bucket, p.next))
+		out.NextMarker = &p.next
 	}
 	return out, nil
 }
 
 // ListObjectsV2 lists a bucket.
 func (f *files) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (out s3response.ListObjectsV2Result, err error) {
-	most, after := keysWanted(in.MaxKeys), ""
-	if start := backend.GetStringFromPtr(in.StartAfter); start != "" {
-		after = "/" + *in.Bucket + "/" + start
-	}
+	most, root, after := keysWanted(in.MaxKeys), "/"+*in.Bucket+"/", backend.GetStringFromPtr(in.StartAfter)
 	if token := backend.GetStringFromPtr(in.ContinuationToken); token != "" {
 		path, err := base64.RawURLEncoding.DecodeString(token)
-		if err != nil || !strings.HasPrefix(string(path), "/"+*in.Bucket+"/") {
+		if err != nil || !strings.HasPrefix(string(path), root) {
 			return out, f.failure(model.Errorf(model.CodeInvalidArgument, "list", "the continuation token is not one of this bucket"))
 		}
-		after = string(path)
+		after = string(path[len(root):])
 	}
-	p, err := f.list(ctx, *in.Bucket, backend.GetStringFromPtr(in.Prefix), backend.GetStringFromPtr(in.Delimiter), after, most)
+	p, err := f.list(ctx, listing{
+		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix), delimiter: backend.GetStringFromPtr(in.Delimiter), after: after, most: most,
+	})
 	if err != nil {
 		return out, f.failure(err)
 	}
@@ -146,25 +158,40 @@ func (f *files) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (o
 		Contents: p.objects, CommonPrefixes: p.prefixes,
 	}
 	if p.next != "" {
-		out.NextContinuationToken = new(base64.RawURLEncoding.EncodeToString([]byte(p.next)))
+		out.NextContinuationToken = new(base64.RawURLEncoding.EncodeToString([]byte(root + p.next)))
 	}
 	return out, nil
 }
 
-// ListObjectVersions lists a bucket of which every object has one version.
+// ListObjectVersions lists the versions and delete markers of a bucket, those of a key newest first.
 func (f *files) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersionsInput) (out s3response.ListVersionsResult, err error) {
-	l, err := f.ListObjects(ctx, &s3.ListObjectsInput{Bucket: in.Bucket, Prefix: in.Prefix, Delimiter: in.Delimiter, Marker: in.KeyMarker, MaxKeys: in.MaxKeys, EncodingType: in.EncodingType})
+	l := listing{
+		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix), delimiter: backend.GetStringFromPtr(in.Delimiter),
+		after: backend.GetStringFromPtr(in.KeyMarker), afterVersion: backend.GetStringFromPtr(in.VersionIdMarker),
+		most: keysWanted(in.MaxKeys), of: messages.List_VERSIONS,
+	}
+	p, err := f.list(ctx, l)
 	if err != nil {
-		return out, err
+		return out, f.failure(err)
 	}
 	out = s3response.ListVersionsResult{
-		Name: l.Name, Prefix: l.Prefix, KeyMarker: l.Marker, NextKeyMarker: l.NextMarker, MaxKeys: l.MaxKeys, Delimiter: l.Delimiter, EncodingType: l.EncodingType,
-		IsTruncated: l.IsTruncated, CommonPrefixes: l.CommonPrefixes,
+		Name: in.Bucket, Prefix: &l.prefix, KeyMarker: &l.after, VersionIdMarker: &l.afterVersion, MaxKeys: &l.most,
+		Delimiter: textOrNil(l.delimiter), IsTruncated: new(p.next != ""), NextKeyMarker: textOrNil(p.next), CommonPrefixes: p.prefixes,
 	}
-	for _, o := range l.Contents {
+	for i, o := range p.objects {
+		row, version, latest := p.files[i].Row, versionName(p.files[i].Row), &p.files[i].Newest
+		if *o.Key == p.next { // a number also for the null version: it stays valid if that is deleted or replaced
+			out.NextVersionIdMarker = new(strconv.FormatUint(row.VersionID(), 10))
+		}
+		if row.DeleteMarker {
+			out.DeleteMarkers = append(out.DeleteMarkers, types.DeleteMarkerEntry{
+				Key: o.Key, LastModified: o.LastModified, Owner: o.Owner, IsLatest: latest, VersionId: &version,
+			})
+			continue
+		}
 		out.Versions = append(out.Versions, s3response.ObjectVersion{
-			Key: o.Key, ETag: o.ETag, LastModified: o.LastModified, Size: o.Size, Owner: o.Owner, IsLatest: new(true), VersionId: new("null"),
-			StorageClass: types.ObjectVersionStorageClass(o.StorageClass),
+			Key: o.Key, ETag: o.ETag, LastModified: o.LastModified, Size: o.Size, Owner: o.Owner, IsLatest: latest, VersionId: &version,
+			StorageClass: types.ObjectVersionStorageClass(o.StorageClass), ChecksumAlgorithm: o.ChecksumAlgorithm, ChecksumType: o.ChecksumType,
 		})
 	}
 	return out, nil

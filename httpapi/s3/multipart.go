@@ -19,14 +19,15 @@ import (
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
+	"golang.org/x/sync/errgroup"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
 const (
-	uploadsDir = ownDir + "uploads/" // an empty file for each upload; its metadata is that of the object to be
-	partsDir   = ownDir + "parts/"   // a directory for each upload
+	uploadsDir = model.UploadsDir // an empty file for each upload; its metadata is that of the object to be
+	partsDir   = model.PartsDir   // a directory for each upload
 	maxParts   = model.MaxComposeParts
 )
 
@@ -157,7 +158,7 @@ func (f *files) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	if err != nil {
 		return out, f.failure(err)
 	}
-	out = s3response.CopyPartResult{ETag: new(etagOf(part)), LastModified: *modified(part)}
+	out = s3response.CopyPartResult{ETag: new(etagOf(part)), LastModified: *modified(part), CopySourceVersionId: versionHeader(row)}
 	setChecksum(&out, part)
 	return out, nil
 }
@@ -198,8 +199,8 @@ func (f *files) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 		row, err = c.complete(ctx, path, in)
 	}
 	if err != nil { // another request may have done it meanwhile, or this one before, and its answer was lost
-		if done, e := c.stat(ctx, path); e == nil && done.Meta[metaUpload] == *in.UploadId {
-			row, err = done, nil
+		if done, unknown := c.completed(ctx, path, *in.UploadId); done != nil || unknown != nil {
+			row, err = done, unknown
 		}
 	}
 	if err != nil {
@@ -209,7 +210,18 @@ func (f *files) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 	setChecksum(&out, row)
 	_, sum := storedChecksum(row)
 	out.ChecksumType = new(typeOf(sum))
-	return out, "", nil
+	return out, versionHeader(row), nil
+}
+
+// completed returns the object that an upload has become, if it is among the newest versions of its path, or nil.
+func (c *caller) completed(ctx context.Context, path, id string) (row *messages.FileRow, err error) {
+	page, err := c.entries(ctx, &messages.List{Prefix: path, Of: messages.List_VERSIONS, Limit: 100})
+	for _, file := range page.GetFiles() {
+		if file.Path == path && file.Row.Meta[metaUpload] == id {
+			row = file.Row // the oldest: later ones are copies of it
+		}
+	}
+	return row, err
 }
 
 func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMultipartUploadInput) (*messages.FileRow, error) {
@@ -243,16 +255,16 @@ func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMulti
 	if err := c.conditions(ctx, path, in.IfMatch, in.IfNoneMatch, req); err != nil {
 		return nil, err
 	}
-	if req.MustNotExist || req.IfMatch {
-		file.Conditions = &messages.Conditions{MustNotExist: req.MustNotExist, Versions: req.Versions}
+	// The command also removes the upload's record, so of a complete and an abort only one succeeds.
+	file.Conditions = &messages.Conditions{
+		MustNotExist: req.MustNotExist, Versions: req.Versions, Source: uploadsDir + *in.UploadId, SourceVersion: upload.Version,
 	}
 	row, err := c.compose(ctx, &messages.ComposeFile{File: file, Directory: partsDir + *in.UploadId, Parts: parts})
 	if err != nil {
 		return nil, err
 	}
-	if err := c.forget(ctx, *in.UploadId); err != nil {
-		c.Log.Warn("what is left of a completed S3 upload could not be removed", "upload", *in.UploadId, "error", err)
-	}
+	_, _ = c.Store.Delete(ctx, c.tenant, uploadsDir+*in.UploadId, nil) // before cluster version 3 the record is still there
+	c.removeParts(ctx, *in.UploadId)
 	return row, nil
 }
 
@@ -321,29 +333,25 @@ func assemble(in *s3.CompleteMultipartUploadInput, upload *messages.FileRow, sto
 	return file, parts, err
 }
 
-// forget removes what is left of an upload. Parts come first, so that the upload is found again if this is cut off, and
-// once more at the end, because some may have been stored until the upload itself was gone.
-func (c *caller) forget(ctx context.Context, id string) error {
-	if err := c.removeParts(ctx, id); err != nil {
-		return err
-	}
-	if _, err := c.Store.Delete(ctx, c.tenant, uploadsDir+id, nil); err != nil && !isNotFound(err) {
-		return err
-	}
-	return c.removeParts(ctx, id)
-}
-
-func (c *caller) removeParts(ctx context.Context, id string) error {
-	parts, _, err := c.parts(ctx, id, 0, 2*maxParts)
-	if err != nil {
-		return err
-	}
+// removeParts frees the parts that are left of an upload that has ended. Parts that it misses expire within minutes.
+func (c *caller) removeParts(ctx context.Context, id string) {
+	parts, _, err := c.parts(ctx, id, 0, maxParts)
+	deletes, failed := errgroup.WithContext(context.WithoutCancel(ctx))
+	deletes.SetLimit(deletesAtOnce)
 	for _, part := range parts {
-		if _, err := c.Store.Delete(ctx, c.tenant, part.Path, nil); err != nil && !isNotFound(err) {
-			return err
+		if failed.Err() != nil {
+			break
 		}
+		deletes.Go(func() error {
+			if _, err := c.Store.Delete(ctx, c.tenant, part.Path, nil); !isNotFound(err) {
+				return err
+			}
+			return nil
+		})
 	}
-	return nil
+	if err = cmp.Or(err, deletes.Wait()); err != nil {
+		c.Log.Warn("parts of an S3 upload that has ended could not be removed; they will expire", "upload", id, "error", err)
+	}
 }
 
 // AbortMultipartUpload gives up an upload and its parts.
@@ -357,7 +365,13 @@ func (f *files) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartU
 		}
 	}
 	if err == nil {
-		err = c.forget(ctx, *in.UploadId)
+		_, err = c.Store.Delete(ctx, c.tenant, uploadsDir+*in.UploadId, nil)
+	}
+	if isNotFound(err) { // it was completed or aborted meanwhile
+		return s3err.GetNoSuchUploadErr(*in.UploadId)
+	}
+	if err == nil {
+		c.removeParts(ctx, *in.UploadId)
 	}
 	return f.failure(err)
 }

@@ -2,15 +2,13 @@ package s3
 
 import (
 	"bufio"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -46,18 +44,11 @@ func keyOf(bucket, path string) string {
 
 // stat returns the newest row of an object. Without a master it does not answer with an older one.
 func (c *caller) stat(ctx context.Context, path string) (*messages.FileRow, error) {
-	reply, err := c.Store.Stat(ctx, c.tenant, path, false)
-	if err != nil {
-		return nil, err
-	}
-	if reply.Unchecked {
-		return nil, model.Errorf(model.CodeNoMaster, "stat", "there is no master at the moment; try again")
-	}
-	return reply.Row, nil
+	return c.statVersion(ctx, path, "")
 }
 
 // object begins a request for an object that is there.
-func (f *files) object(ctx context.Context, bucket, key string, needs model.Role) (*caller, string, *messages.FileRow, error) {
+func (f *files) object(ctx context.Context, bucket, key, version string, needs model.Role) (*caller, string, *messages.FileRow, error) {
 	c, err := f.caller(ctx, needs)
 	if err != nil {
 		return nil, "", nil, err
@@ -66,8 +57,8 @@ func (f *files) object(ctx context.Context, bucket, key string, needs model.Role
 	if err != nil {
 		return nil, "", nil, s3err.GetAPIError(s3err.ErrNoSuchKey) // no such path can be
 	}
-	row, err := c.stat(ctx, path)
-	return c, path, row, err
+	row, err := c.statVersion(ctx, path, version)
+	return c, path, row, versionError(ctx, err, key, version)
 }
 
 // PutObject stores an object.
@@ -76,7 +67,7 @@ func (f *files) PutObject(ctx context.Context, in s3response.PutObjectInput) (ou
 	if err != nil {
 		return out, f.failure(err)
 	}
-	out.ETag, out.Size = etagOf(row), new(int64(row.SizeBytes))
+	out.ETag, out.Size, out.VersionID = etagOf(row), new(int64(row.SizeBytes)), versionHeader(row)
 	setChecksum(&out, row)
 	return out, nil
 }
@@ -175,7 +166,8 @@ type reading struct {
 
 // read judges a GET or HEAD, and describes the object.
 func (f *files) read(ctx context.Context, in *s3.HeadObjectInput) (*reading, error) {
-	c, path, row, err := f.object(ctx, *in.Bucket, *in.Key, model.RoleReadOnly)
+	version := backend.GetStringFromPtr(in.VersionId)
+	c, path, row, err := f.object(ctx, *in.Bucket, *in.Key, version, model.RoleReadOnly)
 	if err == nil {
 		err = backend.EvaluatePreconditions(etagOf(row), *modified(row), backend.PreConditions{
 			IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
@@ -199,7 +191,7 @@ func (f *files) read(ctx context.Context, in *s3.HeadObjectInput) (*reading, err
 		AcceptRanges: new("bytes"), ContentLength: &r.length, ContentType: contentType(row), ETag: new(etagOf(row)), LastModified: modified(row), Metadata: shown(row),
 		ContentEncoding: kept(row, "content-encoding"), ContentDisposition: kept(row, "content-disposition"), ContentLanguage: kept(row, "content-language"),
 		CacheControl: kept(row, "cache-control"), ExpiresString: kept(row, "expires"), StorageClass: classOf(row),
-		WebsiteRedirectLocation: textOrNil(row.Meta[metaRedirect]),
+		WebsiteRedirectLocation: textOrNil(row.Meta[metaRedirect]), VersionId: textOrNil(cmp.Or(versionHeader(row), version)),
 	}
 	if parts > 0 {
 		r.head.PartsCount = &parts
@@ -255,7 +247,7 @@ const readAhead = 1 << 20
 // GetObject reads an object.
 func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
 	r, err := f.read(ctx, &s3.HeadObjectInput{
-		Bucket: in.Bucket, Key: in.Key, Range: in.Range, PartNumber: in.PartNumber, ChecksumMode: in.ChecksumMode,
+		Bucket: in.Bucket, Key: in.Key, Range: in.Range, PartNumber: in.PartNumber, ChecksumMode: in.ChecksumMode, VersionId: in.VersionId,
 		IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModifiedSince: in.IfModifiedSince, IfUnmodifiedSince: in.IfUnmodifiedSince,
 	})
 	if err != nil {
@@ -266,7 +258,7 @@ func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 		AcceptRanges: h.AcceptRanges, ContentLength: h.ContentLength, ContentRange: h.ContentRange, ContentType: h.ContentType, ETag: h.ETag,
 		LastModified: h.LastModified, Metadata: h.Metadata, ContentEncoding: h.ContentEncoding, ContentDisposition: h.ContentDisposition,
 		ContentLanguage: h.ContentLanguage, CacheControl: h.CacheControl, ExpiresString: h.ExpiresString, StorageClass: h.StorageClass,
-		TagCount: tags, PartsCount: h.PartsCount, WebsiteRedirectLocation: h.WebsiteRedirectLocation,
+		TagCount: tags, PartsCount: h.PartsCount, WebsiteRedirectLocation: h.WebsiteRedirectLocation, VersionId: h.VersionId,
 	}
 	if h.ChecksumType != "" {
 		setChecksum(out, r.row)
@@ -288,7 +280,7 @@ func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 
 // GetObjectAttributes describes an object in XML.
 func (f *files) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (out s3response.GetObjectAttributesResponse, err error) {
-	_, _, row, err := f.object(ctx, *in.Bucket, *in.Key, model.RoleReadOnly)
+	_, _, row, err := f.object(ctx, *in.Bucket, *in.Key, backend.GetStringFromPtr(in.VersionId), model.RoleReadOnly)
 	if err != nil {
 		return out, f.failure(err)
 	}
@@ -296,87 +288,6 @@ func (f *files) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttribu
 	setChecksum(&s, row)
 	return s3response.GetObjectAttributesResponse{
 		ETag: new(strings.Trim(etagOf(row), `"`)), ObjectSize: new(int64(row.SizeBytes)), StorageClass: classOf(row), Checksum: &s, LastModified: modified(row),
+		VersionId: textOrNil(versionHeader(row)),
 	}, nil
-}
-
-// DeleteObject removes an object. That there was none is no error.
-func (f *files) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err != nil {
-		return nil, f.failure(err)
-	}
-	return &s3.DeleteObjectOutput{}, f.failure(c.remove(ctx, *in.Bucket, *in.Key, removal{in.IfMatch, in.IfMatchSize, in.IfMatchLastModifiedTime}))
-}
-
-// removal are the conditions of a DELETE; nil: any object.
-type removal struct {
-	etag     *string
-	size     *int64
-	modified *time.Time
-}
-
-// holds reports whether an object is the one that is meant.
-func (r *removal) holds(row *messages.FileRow) bool {
-	return (r.etag == nil || *r.etag == "*" || backend.AreEtagsSame(*r.etag, etagOf(row))) &&
-		(r.size == nil || *r.size == int64(row.SizeBytes)) && (r.modified == nil || r.modified.Equal(*modified(row)))
-}
-
-// remove is no error if there is no such object, or if no path can be it.
-func (c *caller) remove(ctx context.Context, bucket, key string, match removal) error {
-	path, err := pathOf(bucket, key)
-	if err == nil {
-		err = c.removeAt(ctx, path, match)
-	}
-	if code := model.CodeOf(err); code == model.CodeNotFound || code == model.CodeInvalidArgument {
-		return nil
-	}
-	return err
-}
-
-func (c *caller) removeAt(ctx context.Context, path string, match removal) error {
-	var cond *messages.Conditions
-	if match != (removal{}) {
-		row, err := c.stat(ctx, path)
-		if err != nil {
-			return err
-		}
-		if !match.holds(row) {
-			return s3err.GetPreconditionFailedErr(s3err.ConditionIfMatch)
-		}
-		cond = &messages.Conditions{Versions: []uint64{row.Version}}
-	}
-	_, err := c.Store.Delete(ctx, c.tenant, path, cond)
-	return err
-}
-
-// deletesAtOnce is how many objects of one request are removed at the same time.
-const deletesAtOnce = 32
-
-// DeleteObjects removes up to 1,000 objects and tells of each.
-func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (out s3response.DeleteResult, err error) {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err != nil {
-		return out, f.failure(err)
-	}
-	errs := make([]error, len(in.Delete.Objects))
-	var deletes sync.WaitGroup
-	places := make(chan struct{}, deletesAtOnce)
-	for i, object := range in.Delete.Objects {
-		places <- struct{}{}
-		deletes.Go(func() {
-			defer func() { <-places }()
-			errs[i] = f.failure(c.remove(ctx, *in.Bucket, backend.GetStringFromPtr(object.Key), removal{object.ETag, object.Size, object.LastModifiedTime}))
-		})
-	}
-	deletes.Wait()
-	for i, object := range in.Delete.Objects {
-		var refused s3err.S3Error
-		if !errors.As(errs[i], &refused) {
-			out.Deleted = append(out.Deleted, types.DeletedObject{Key: object.Key})
-			continue
-		}
-		base := refused.BaseError()
-		out.Error = append(out.Error, types.Error{Key: object.Key, Code: &base.Code, Message: &base.Description})
-	}
-	return out, nil
 }

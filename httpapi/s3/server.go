@@ -34,6 +34,10 @@ type Store interface {
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	// Stat returns the newest row of a file; not_found if there is none.
 	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
+	// StatVersion is Stat for one version; 0 is the current one.
+	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
+	SetVersioning(ctx context.Context, rule *messages.SetVersioning) error
+	ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error)
 	// Content reads the version that row describes from a byte on.
 	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error)
 	// Compose makes a file of the content of others, which are gone then; nothing is copied.

@@ -59,6 +59,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		c.arrived(cmd)
 		own = messages.CopyCommand(own)
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
+		own.ProposedUnixMs = ctx.WallClock().UnixMilli() // one clock dates all versions, whichever node took the write
 		if bytes += proto.Size(own); bytes > maxProposeBytes && len(out.Commands) > 0 {
 			ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), out)
 			out, bytes = &messages.Propose{Header: &messages.Header{}}, 0
@@ -76,7 +77,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile, *messages.Command_MoveFile,
-		*messages.Command_ComposeFile:
+		*messages.Command_ComposeFile, *messages.Command_ChangeVersion:
 		return c.Cluster.GetTerm() != c.cfg.Term
 	}
 	return false

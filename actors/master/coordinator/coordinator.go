@@ -68,6 +68,7 @@ type Coordinator struct {
 	newest    uint64                             // highest log index known to be applied on this node
 	quotas    quotas
 	shipped   journaled
+	expiry    expiry
 
 	slowNodes []string // nodes with a slow disk, by the newest comparison
 	// wrongClocks are warnings about the clocks of nodes.
@@ -130,6 +131,8 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.onStandby(ctx, m)
 	case housekeeping:
 		c.onHousekeeping(ctx)
+	case expiryDue:
+		c.onExpiryDue(ctx)
 	case newcomersDue:
 		c.newcomers = false
 		c.volumes.Reconcile(ctx)

@@ -34,6 +34,7 @@ func (c *Coordinator) OnCatalog(ctx *runtime.Context, status *messages.ClusterSt
 		return true
 	}
 	c.learnLimits(ctx)
+	c.paceExpiry(ctx, status)
 	return false
 }
 

@@ -85,7 +85,7 @@ func (c *check) nextFiles(from string) (batch []oneFile, next string, more bool)
 			next, more = key, true
 			return false
 		}
-		tenant, path, _ := strings.Cut(rest, "\x00")
+		tenant, path := catalog.SplitFileKey(rest)
 		row := &messages.FileRow{}
 		if err := proto.Unmarshal([]byte(value), row); err != nil {
 			c.report.add(Problem{Kind: KindCatalog, Tenant: tenant, Path: path, Message: "its row cannot be read: " + err.Error()})
@@ -133,7 +133,11 @@ func (r *reader) file(f oneFile) {
 		if errors.Is(err, errLost) {
 			kind = KindLost
 		}
-		r.c.report.add(Problem{Kind: kind, Tenant: f.tenant, Path: f.path, Message: message(err)})
+		text := message(err)
+		if f.row.Old() {
+			text = fmt.Sprintf("old version %d: %s", f.row.VersionID(), text)
+		}
+		r.c.report.add(Problem{Kind: kind, Tenant: f.tenant, Path: f.path, Message: text})
 	}
 }
 

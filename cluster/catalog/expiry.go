@@ -1,0 +1,160 @@
+package catalog
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// The master logs an Expire at least each maxStepMs while anything can expire, and more often for short limits.
+const (
+	minStepMs = 1_000
+	maxStepMs = 30_000
+	// orphanSeconds is how long a part stays whose upload has no record. A node that makes lost changes again may store
+	// the parts before the record.
+	orphanSeconds = 600
+)
+
+// ExpireAfter returns how long the master should wait between two Expire commands, or 0 if none is needed.
+func (c *Catalog) ExpireAfter() time.Duration {
+	if c.expiry.Cursor != "" {
+		return minStepMs * time.Millisecond
+	}
+	return time.Duration(c.expiry.StepMs) * time.Millisecond
+}
+
+// stepFor returns the step of the expiry clock that suits a limit. The limit 0 means never.
+func stepFor(limitSeconds uint64) uint64 {
+	if limitSeconds == 0 {
+		return maxStepMs
+	}
+	return max(minStepMs, min(limitSeconds, maxStepMs/100)*100)
+}
+
+// expireWithin starts the expiry clock, with steps that are small enough for a limit.
+func (c *Catalog) expireWithin(limitSeconds uint64) {
+	c.expiry.StepMs = min(cmp.Or(c.expiry.StepMs, maxStepMs), stepFor(limitSeconds))
+	c.setRow(keyExpiry, c.expiry)
+}
+
+// agesFrom returns the highest time to which the next Expire can advance the clock. That Expire also counts time that
+// has passed already, so a row that begins to age now counts from there, and never expires early.
+func (c *Catalog) agesFrom() uint64 { return c.expiry.RunningMs + 2*c.expiry.StepMs }
+
+// older reports whether a row has aged beyond a limit. The limit 0 means never.
+func (c *Catalog) older(row *messages.FileRow, limitSeconds uint64) bool {
+	return limitSeconds != 0 && c.expiry.RunningMs >= row.AgesFromMs+min(limitSeconds, model.MaxKeepSeconds)*1000
+}
+
+// recordOf returns the path of the record of the multipart upload that a file belongs to, or "".
+func recordOf(path string) string {
+	if rest, isPart := strings.CutPrefix(path, model.PartsDir); isPart {
+		id, _, _ := strings.Cut(rest, "/")
+		return model.UploadsDir + id
+	}
+	if strings.HasPrefix(path, model.UploadsDir) {
+		return path
+	}
+	return ""
+}
+
+// noteUpload lets a new record or part of a multipart upload begin to age. A part also renews its record.
+func (c *Catalog) noteUpload(file *messages.FileAttributes, row *messages.FileRow) {
+	path := recordOf(file.Path)
+	if path == "" || !c.since(3) {
+		return
+	}
+	c.expiry.Uploads = true
+	c.expireWithin(c.cluster.GetSettings().GetUploadExpirySeconds())
+	row.AgesFromMs = c.agesFrom()
+	if record := c.fileAt(fileKey(file.Tenant, path)); record != nil {
+		record.AgesFromMs = row.AgesFromMs
+		c.setRow(fileKey(file.Tenant, path), record)
+	}
+}
+
+// expire advances the expiry clock and continues the round over all uploads and old versions.
+func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResult {
+	x := c.expiry
+	x.RunningMs += min(expire.GetElapsedMs(), 2*x.StepMs)
+	x.Cursor = cmp.Or(x.Cursor, prefixFile)
+	res := &messages.CommandResult{Version: e.index}
+	for range expiryRowsPerEntry {
+		key, _ := c.seek(x.Cursor)
+		if !strings.HasPrefix(key, prefixFile) {
+			c.endExpiryRound()
+			break
+		}
+		row := c.fileAt(key)
+		tenant, path := SplitFileKey(key[len(prefixFile):])
+		expired, skipTo := c.judgeAge(tenant, path, row)
+		if x.Cursor = max(key+"\x00", skipTo); !expired {
+			continue
+		}
+		if row.Old() {
+			c.completeFrom(tenant, c.ruleFor(tenant, path), row.ReplacedStamp)
+		} else {
+			c.noteRemoval(e, tenant)
+		}
+		c.dropRow(tenant, path, row)
+		res.Id++
+	}
+	c.setRow(keyExpiry, x)
+	return res
+}
+
+// judgeAge reports whether a row has expired. skipTo is a key before which no further row can expire, or "".
+func (c *Catalog) judgeAge(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
+	record, limit := recordOf(path), c.cluster.GetSettings().GetUploadExpirySeconds()
+	switch {
+	case row.Old():
+		return c.judgeVersionAge(tenant, path, row)
+	case record == "" && path < model.PartsDir:
+		return false, fileKey(tenant, model.PartsDir)
+	case record == "" && path < model.UploadsDir:
+		return false, fileKey(tenant, model.UploadsDir)
+	case record == "" || row == nil:
+		return false, fileKey(tenant, oldBegin)
+	}
+	c.expiry.Uploads = true
+	if record == path {
+		return c.older(row, limit), ""
+	}
+	if _, open := c.ix.Get(fileKey(tenant, record)); open {
+		return false, fileKey(tenant, pastDirectory(model.PartsDir+record[len(model.UploadsDir):]+"/"))
+	}
+	return c.older(row, min(cmp.Or(limit, orphanSeconds), orphanSeconds)), ""
+}
+
+// judgeVersionAge is judgeAge for an old version. A delete marker stays until it hides nothing any more.
+func (c *Catalog) judgeVersionAge(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
+	rule := c.ruleFor(tenant, path)
+	if rule.KeepSeconds != 0 {
+		return c.older(row, rule.KeepSeconds) && (!row.DeleteMarker || c.before(tenant, path, row.VersionID()) == nil), ""
+	}
+	next := pastDirectory(rule.Prefix)
+	if key, _ := c.seek(ruleKey(tenant, path)); strings.HasPrefix(key, ruleKey(tenant, rule.Prefix)) {
+		next = key[len(ruleKey(tenant, "")):] // a directory below has a rule of its own
+	}
+	return false, fileKey(tenant, oldBegin+next)
+}
+
+// pastDirectory returns the first string after all paths in a directory that ends with "/".
+func pastDirectory(dir string) string { return dir[:len(dir)-1] + "0" }
+
+// endExpiryRound chooses the step of the next round, and stops the clock if nothing can expire.
+func (c *Catalog) endExpiryRound() {
+	x := c.expiry
+	x.Cursor, x.StepMs = "", 0
+	if x.Uploads {
+		x.StepMs, x.Uploads = stepFor(c.cluster.GetSettings().GetUploadExpirySeconds()), false
+	}
+	for _, rules := range c.rules { // a minimum: the order does not matter
+		for _, rule := range rules { // the same
+			x.StepMs = min(cmp.Or(x.StepMs, maxStepMs), stepFor(rule.KeepSeconds))
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package catalog_test
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/settings"
+	"tiercel/messages"
+)
+
+func expire(elapsed time.Duration) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_Expire{Expire: &messages.Expire{ElapsedMs: uint64(elapsed.Milliseconds())}}}
+}
+
+// pass logs what a master logs during this time.
+func (r *rig) pass(d time.Duration) {
+	for step := r.c.ExpireAfter(); step > 0 && step <= d; step = r.c.ExpireAfter() {
+		r.mustDo(expire(step))
+		d -= step
+	}
+}
+
+func TestExpire_RemovesOldVersionsByTheirOwnRuleAndNeverEarly(t *testing.T) {
+	r := newRig(t)
+	assert.Zero(t, r.c.ExpireAfter(), "nothing can expire")
+	r.mustDo(versioning("/", enabled))
+	r.mustDo(versioning("/m/", enabled, 100))
+	for _, path := range []string{"/a", "/m/deleted", "/m/replaced", "/z"} {
+		r.mustDo(r.put(path, 1))
+	}
+	before := r.moment("/", math.MaxInt64).AtUnixUs
+	r.pass(time.Hour)
+	for _, path := range []string{"/a", "/m/replaced", "/z"} {
+		r.mustDo(r.put(path, 2))
+	}
+	r.mustDo(deleteFile("/m/deleted", nil))
+	r.mustDo(dated(1<<50, expire(24*time.Hour))) // counts time from before these writes, on a wrong date
+	r.pass(99 * time.Second)
+	assert.Len(t, r.at("/", before), 4, "a version expired early")
+
+	r.pass(30 * time.Second)
+	assert.Equal(t, []string{"/a=2", "/a=1", "/m/replaced=2", "/z=2", "/z=1"}, r.versions())
+	assert.Contains(t, r.moment("/", before).Error.GetMessage(), "/m/ has all versions only since")
+}
+
+func TestExpire_DoesBoundedWorkAndContinues(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(versioning("/", enabled, 1))
+	for i := range 1502 {
+		r.index++
+		_, err := r.c.Apply(r.index, r.put(fmt.Sprint("/", i%2), 1))
+		require.NoError(t, err)
+	}
+	for range 8 {
+		assert.LessOrEqual(t, r.mustDo(expire(time.Second)).Id, uint64(1000))
+	}
+	assert.Equal(t, []string{"/0=1", "/1=1"}, r.versions())
+}
+
+func TestExpire_AbortsIdleUploadsAndFreesPartsWithoutAnUpload(t *testing.T) {
+	r := newRig(t)
+	s := settings.Defaults()
+	s.UploadExpirySeconds = 3600
+	r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}})
+	for _, path := range []string{"buckets/b", "uploads/busy", "parts/busy/1", "uploads/idle", "parts/idle/1", "parts/ended/1"} {
+		r.mustDo(r.put(model.RecordsDir+path, 1))
+	}
+	r.mustDo(r.put("/file", 1))
+	r.pass(59 * time.Minute)
+	assert.Len(t, r.versions(), 6, "only the part without an upload is gone")
+	r.mustDo(r.put(model.PartsDir+"busy/2", 1))
+	r.pass(59 * time.Minute)
+	assert.Equal(t, []string{"/.s3/buckets/b=1", "/.s3/parts/busy/1=1", "/.s3/parts/busy/2=1", "/.s3/uploads/busy=1", "/file=1"}, r.versions())
+	r.pass(10 * time.Minute)
+	assert.Equal(t, []string{"/.s3/buckets/b=1", "/file=1"}, r.versions())
+	assert.Zero(t, r.c.ExpireAfter(), "an idle cluster logs nothing")
+}

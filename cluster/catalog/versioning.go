@@ -1,0 +1,166 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// ruleFor returns the versioning rule that applies to a path or a prefix, or nil.
+func (c *Catalog) ruleFor(tenant, path string) *messages.VersioningRow {
+	rules := c.rules[tenant]
+	if len(rules) == 0 || strings.HasPrefix(path, model.RecordsDir) {
+		return nil
+	}
+	for end := strings.LastIndexByte(path, '/'); end >= 0; end = strings.LastIndexByte(path[:end], '/') {
+		if rule := rules[path[:end+1]]; rule != nil {
+			return rule
+		}
+	}
+	return nil
+}
+
+func enabled(rule *messages.VersioningRow) bool {
+	return rule.GetState() == messages.VersioningState_VERSIONING_ENABLED
+}
+
+// Rules returns the versioning rule that applies to a prefix, if there is one, and then the rules below it in byte
+// order. The rows are shared and never change.
+func (c *Catalog) Rules(tenant, prefix string) (rules []*messages.VersioningRow) {
+	if rule := c.ruleFor(tenant, prefix); rule != nil {
+		rules = append(rules, rule)
+	}
+	for _, below := range slices.Sorted(maps.Keys(c.rules[tenant])) {
+		if below != prefix && strings.HasPrefix(below, prefix) {
+			rules = append(rules, c.rules[tenant][below])
+		}
+	}
+	return rules
+}
+
+// setVersioning creates, changes or removes the rule of a directory.
+func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.CommandResult {
+	tenant, prefix := set.GetTenant(), set.GetPrefix()
+	switch {
+	case model.CheckTenant(tenant) != nil:
+		return refuse("bad_tenant")
+	case !strings.HasSuffix(prefix, "/") || model.CheckPrefix(prefix) != nil || strings.HasPrefix(prefix, model.RecordsDir):
+		return refuse("bad_prefix")
+	case set.State < 0 || set.State > messages.VersioningState_VERSIONING_SUSPENDED:
+		return refuse("bad_field", "field", "state")
+	case set.KeepSeconds > model.MaxKeepSeconds:
+		return refuse("too_large", "field", "keep_seconds", "limit", strconv.Itoa(model.MaxKeepSeconds))
+	case set.State == messages.VersioningState_VERSIONING_OFF:
+		return c.removeRule(e, tenant, prefix)
+	case c.rules[tenant][prefix] == nil && len(c.rules[tenant]) >= MaxRulesPerTenant:
+		return refuse("rules_full", "rules", strconv.Itoa(MaxRulesPerTenant))
+	}
+	before := c.ruleFor(tenant, prefix)
+	rule := &messages.VersioningRow{
+		Prefix: prefix, State: set.State, KeepSeconds: before.GetKeepSeconds(), CompleteStamp: c.completeStamp(e, tenant, before),
+	}
+	if set.SetKeep {
+		rule.KeepSeconds = set.KeepSeconds
+	}
+	c.setRule(tenant, rule)
+	c.expireWithin(rule.KeepSeconds)
+	return &messages.CommandResult{Version: e.index}
+}
+
+// completeStamp returns since when a rule has kept every version: now, unless it is enabled. The rule may be nil.
+func (c *Catalog) completeStamp(e entry, tenant string, rule *messages.VersioningRow) uint64 {
+	if enabled(rule) {
+		return rule.CompleteStamp
+	}
+	return c.nextStamp(e, tenant)
+}
+
+// removeRule hands a directory over to the rule above it. Without such a rule it must have no old versions.
+func (c *Catalog) removeRule(e entry, tenant, prefix string) *messages.CommandResult {
+	rule := c.rules[tenant][prefix]
+	if rule == nil {
+		return &messages.CommandResult{Version: e.index}
+	}
+	old := fileKey(tenant, oldBegin+prefix)
+	if above := c.ruleFor(tenant, strings.TrimSuffix(prefix, "/")); above != nil {
+		c.completeFrom(tenant, above, c.completeStamp(e, tenant, rule))
+	} else if key, _ := c.seek(old); strings.HasPrefix(key, old) {
+		return refuse("has_versions", "prefix", prefix)
+	}
+	c.remove(ruleKey(tenant, prefix))
+	if delete(c.rules[tenant], prefix); len(c.rules[tenant]) == 0 {
+		delete(c.rules, tenant)
+	}
+	return &messages.CommandResult{Version: e.index}
+}
+
+// completeFrom records that a rule lacks versions that were current before a stamp.
+func (c *Catalog) completeFrom(tenant string, rule *messages.VersioningRow, stamp uint64) {
+	if stamp > rule.CompleteStamp {
+		c.setRule(tenant, &messages.VersioningRow{
+			Prefix: rule.Prefix, State: rule.State, KeepSeconds: rule.KeepSeconds, CompleteStamp: stamp,
+		})
+	}
+}
+
+func (c *Catalog) setRule(tenant string, rule *messages.VersioningRow) {
+	c.cacheRule(tenant, rule)
+	c.setRow(ruleKey(tenant, rule.Prefix), rule)
+}
+
+func (c *Catalog) cacheRule(tenant string, rule *messages.VersioningRow) {
+	if c.rules[tenant] == nil {
+		c.rules[tenant] = map[string]*messages.VersioningRow{}
+	}
+	c.rules[tenant][rule.Prefix] = rule
+}
+
+const (
+	// maxClockSkew is how far the master's time may lie behind the newest stamp before a new era begins.
+	maxClockSkew = time.Minute
+	// maxEras keeps the era within the bits that a stamp has for it.
+	maxEras = 1_000
+	// maxStampMicros is a time in the year 2219. Stamps that count on from it stay in their era.
+	maxStampMicros = 7 << (messages.StampTimeBits - 3)
+)
+
+func stampOf(era int, unixMicros int64) uint64 {
+	return uint64(era)<<messages.StampTimeBits | uint64(min(max(unixMicros, 1), maxStampMicros))
+}
+
+// nextStamp returns the stamp of a log entry. It is higher than those of the tenant's earlier entries, so "all changes
+// up to a stamp" is always a state that the files really had.
+func (c *Catalog) nextStamp(e entry, tenant string) uint64 {
+	row := c.tenantOf(tenant).row
+	if row.VersionClock == nil {
+		row.VersionClock = &messages.VersionClock{}
+	}
+	clock := row.VersionClock
+	if c.stampedAt == e.index { // both paths of a move change at one moment
+		return clock.NewestStamp
+	}
+	c.stampedAt = e.index
+	era, now := len(clock.EraStarts), e.cmd.ProposedUnixMs*1000
+	stamp := stampOf(era, now)
+	if stamp+uint64(maxClockSkew.Microseconds()) < clock.NewestStamp && era < maxEras {
+		stamp = stampOf(era+1, now)
+		clock.EraStarts = append(clock.EraStarts, stamp)
+	}
+	clock.NewestStamp = max(stamp, clock.NewestStamp+1)
+	return clock.NewestStamp
+}
+
+// stampAt returns the stamp for a time, at most the newest one. A time that the clock has shown twice means the later
+// moment.
+func stampAt(clock *messages.VersionClock, unixMicros int64) uint64 {
+	era := len(clock.GetEraStarts())
+	for era > 0 && stampOf(era, unixMicros) < clock.EraStarts[era-1] {
+		era--
+	}
+	return min(stampOf(era, unixMicros), clock.GetNewestStamp())
+}

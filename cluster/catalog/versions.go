@@ -1,0 +1,248 @@
+package catalog
+
+import (
+	"cmp"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// Version returns a copy of the row of one version of a file, which may be a delete marker, or nil. The id 0 means the
+// current file, and model.NullVersion the version that was written without versioning.
+func (c *Catalog) Version(tenant, path string, id uint64) *messages.FileRow {
+	row := c.fileAt(fileKey(tenant, path))
+	switch {
+	case id == 0 || id == row.VersionID() || id == row.GetVersion():
+		return row
+	case id != model.NullVersion:
+		return c.fileAt(oldKey(tenant, path, id))
+	case row != nil && !row.Versioned:
+		return row
+	}
+	return c.oldNull(tenant, path)
+}
+
+// Newest returns the current file of a path, or else its newest delete marker, or nil.
+func (c *Catalog) Newest(tenant, path string) *messages.FileRow {
+	return c.before(tenant, path, model.NullVersion)
+}
+
+// before returns the newest version or delete marker of a path whose id is below a positive one, or nil.
+func (c *Catalog) before(tenant, path string, id uint64) *messages.FileRow {
+	if row := c.fileAt(fileKey(tenant, path)); row != nil && row.VersionID() < id {
+		return row
+	}
+	if key, _ := c.seek(oldKey(tenant, path, id-1)); strings.HasPrefix(key, oldPrefix(tenant, path)) {
+		return c.fileAt(key)
+	}
+	return nil
+}
+
+// oldNull returns the null version of a path if it is an old version or a delete marker, or nil.
+func (c *Catalog) oldNull(tenant, path string) *messages.FileRow {
+	value, _ := c.ix.Get(nullKey(tenant, path))
+	id, ok := parseHex(value, 16)
+	if !ok {
+		return nil
+	}
+	return c.fileAt(oldKey(tenant, path, id))
+}
+
+// MarkerName returns the value of model.DetailDeleteMarker for a delete marker.
+func MarkerName(marker *messages.FileRow) string {
+	if !marker.Versioned {
+		return "null"
+	}
+	return decimal(marker.VersionID())
+}
+
+// displaced returns the version that a write or delete removes for good, or nil. Without versioning that is the current
+// file. While versioning is suspended it is the null version.
+func (c *Catalog) displaced(tenant, path string, current *messages.FileRow) *messages.FileRow {
+	switch rule := c.ruleFor(tenant, path); {
+	case enabled(rule):
+		return nil
+	case rule == nil || current != nil && !current.Versioned:
+		return current
+	}
+	return c.oldNull(tenant, path)
+}
+
+// freedBy returns how many bytes of quota a write or delete frees.
+func (c *Catalog) freedBy(tenant, path string, current *messages.FileRow) int64 {
+	return quota.Charged(c.displaced(tenant, path, current))
+}
+
+// sameContent reports whether a write only moves the current file to another tier.
+func sameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
+	return file.Conditions.GetSameContent() && current != nil &&
+		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
+}
+
+// addVersion makes a row, whose content is retained, the newest of its path. The current file, which may be nil,
+// becomes an old version unless it is displaced.
+func (c *Catalog) addVersion(e entry, tenant, path string, current, row *messages.FileRow) *messages.CommandResult {
+	if rule := c.ruleFor(tenant, path); rule != nil {
+		row.StoredStamp, row.Versioned = c.nextStamp(e, tenant), enabled(rule)
+	}
+	c.charge(tenant, row, nil)
+	gone := c.displaced(tenant, path, current)
+	if gone != nil {
+		c.dropRow(tenant, path, gone)
+	}
+	if current != nil && current != gone {
+		c.unlink(tenant, path, current)
+		current.ReplacedStamp = row.StoredStamp
+		c.link(tenant, path, current)
+	}
+	c.link(tenant, path, row)
+	return fileResult(row, current)
+}
+
+// link stores a row as the current file or as an old version, as the row says.
+func (c *Catalog) link(tenant, path string, row *messages.FileRow) {
+	if row.Old() {
+		row.AgesFromMs = c.agesFrom()
+		if !row.Versioned {
+			c.set(nullKey(tenant, path), hex(row.VersionID(), 16))
+		}
+	}
+	c.setRow(rowKey(tenant, path, row), row)
+}
+
+// unlink is the inverse of link. Content and quota stay as they are.
+func (c *Catalog) unlink(tenant, path string, row *messages.FileRow) {
+	c.remove(rowKey(tenant, path, row))
+	if row.Old() && !row.Versioned {
+		c.remove(nullKey(tenant, path))
+	}
+}
+
+// dropRow removes a version for good, and frees its content and quota.
+func (c *Catalog) dropRow(tenant, path string, row *messages.FileRow) {
+	c.unlink(tenant, path, row)
+	c.releaseFile(row)
+	c.charge(tenant, nil, row)
+}
+
+// markDeleted deletes the current file of a versioned path, which may be nil, by adding a delete marker.
+func (c *Catalog) markDeleted(e entry, tenant, path string, current *messages.FileRow) *messages.CommandResult {
+	c.noteRemoval(e, tenant)
+	return c.addVersion(e, tenant, path, current, &messages.FileRow{
+		Version: e.index, DeleteMarker: true, ModifiedUnixMs: e.cmd.ProposedUnixMs,
+		Tier: cmp.Or(current.GetTier(), uint32(model.TierCritical)),
+	})
+}
+
+// renew gives a row a new version and removes its place in a history.
+func renew(row *messages.FileRow, version uint64) {
+	row.Version, row.FirstVersion, row.Versioned = version, 0, false
+	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs = 0, 0, 0
+}
+
+// share gives a row references of its own to content that another row refers to. The records then count twice in the
+// live bytes of their volumes, and compaction moves them once for each row. manifest is an unused manifest id.
+func (c *Catalog) share(row *messages.FileRow, manifest uint64) {
+	c.retain(row.Extents)
+	if row.Manifest == 0 {
+		return
+	}
+	for first := uint64(0); first < row.ManifestExtents; first += ManifestChunkExtents {
+		extents := c.chunk(row.Manifest, uint32(first/ManifestChunkExtents))
+		c.retain(extents)
+		c.writeManifest(manifest, first, extents)
+	}
+	row.Manifest = manifest
+}
+
+// copyOf returns a new version with the content and attributes of a row.
+func (c *Catalog) copyOf(e entry, row *messages.FileRow) *messages.FileRow {
+	row = proto.CloneOf(row)
+	renew(row, e.index)
+	c.share(row, e.index)
+	return row
+}
+
+// moveVersioned moves a file from or to a versioned path. A versioned source keeps the file as an old version.
+func (c *Catalog) moveVersioned(e entry, move *messages.MoveFile, source, target *messages.FileRow) *messages.CommandResult {
+	tenant := move.Tenant
+	more := quota.Charged(source) - c.freedBy(tenant, move.From, source) - c.freedBy(tenant, move.To, target)
+	if refused := c.checkQuota(tenant, more); refused != nil {
+		return refused
+	}
+	res := c.addVersion(e, tenant, move.To, target, c.copyOf(e, source))
+	if c.ruleFor(tenant, move.From) != nil {
+		c.markDeleted(e, tenant, move.From, source)
+	} else {
+		c.noteRemoval(e, tenant)
+		c.dropRow(tenant, move.From, source)
+	}
+	return res
+}
+
+// changeVersion deletes, restores or labels one version of a file.
+func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messages.CommandResult {
+	tenant, path := change.GetTenant(), change.GetPath()
+	if refused := checkName(tenant, path); refused != nil {
+		return refused
+	}
+	switch row := c.Version(tenant, path, change.VersionId); {
+	case row == nil:
+		return refuse("no_version")
+	case change.Action == messages.ChangeVersion_DELETE:
+		return c.deleteVersion(e, tenant, path, row)
+	case row.DeleteMarker:
+		return refuse("delete_marker", model.DetailDeleteMarker, MarkerName(row))
+	case change.Action == messages.ChangeVersion_RESTORE:
+		return c.restoreVersion(e, tenant, path, row)
+	case change.Action == messages.ChangeVersion_SET_META:
+		return c.setMeta(change, row)
+	}
+	return refuse("bad_field", "field", "action")
+}
+
+// deleteVersion removes a version or a delete marker for good. If that leaves an old version as the newest of its path,
+// it becomes the current file. It keeps its id and gets a new version number, so the numbers of a path never fall.
+func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.FileRow) *messages.CommandResult {
+	c.noteRemoval(e, tenant)
+	c.dropRow(tenant, path, row)
+	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
+		c.unlink(tenant, path, next)
+		next.FirstVersion, next.Version, next.ReplacedStamp, next.AgesFromMs = next.VersionID(), e.index, 0, 0
+		c.link(tenant, path, next)
+	}
+	return &messages.CommandResult{Version: e.index, Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker}
+}
+
+// restoreVersion stores the content of an old version as a new one. Restoring the current version changes nothing.
+func (c *Catalog) restoreVersion(e entry, tenant, path string, row *messages.FileRow) *messages.CommandResult {
+	if !row.Old() {
+		return fileResult(row, row)
+	}
+	current := c.fileAt(fileKey(tenant, path))
+	if refused := c.checkQuota(tenant, quota.Charged(row)-c.freedBy(tenant, path, current)); refused != nil {
+		return refused
+	}
+	row = c.copyOf(e, row)
+	row.ModifiedUnixMs = e.cmd.ProposedUnixMs // tools that compare times must see a change
+	return c.addVersion(e, tenant, path, current, row)
+}
+
+// setMeta changes a hidden entry of a version's metadata, such as its S3 tags. Version and time stay.
+func (c *Catalog) setMeta(change *messages.ChangeVersion, row *messages.FileRow) *messages.CommandResult {
+	if row.Meta == nil {
+		row.Meta = map[string]string{}
+	}
+	if row.Meta[change.MetaName] = change.MetaValue; change.MetaValue == "" {
+		delete(row.Meta, change.MetaName)
+	}
+	if !strings.HasPrefix(change.MetaName, model.MetaHidden) || !validMeta(row.Meta) {
+		return refuse("bad_field", "field", "meta")
+	}
+	c.setRow(rowKey(change.Tenant, change.Path, row), row)
+	return fileResult(row, row)
+}

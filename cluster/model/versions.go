@@ -1,0 +1,23 @@
+package model
+
+import "math"
+
+// NullVersion is the version id that asks for the version of a path that was written without versioning.
+const NullVersion = math.MaxUint64
+
+// MaxKeepSeconds limits how long a versioning rule keeps old versions, unless it keeps them for ever: 100 years.
+const MaxKeepSeconds = 100 * 365 * 24 * 3600
+
+// DetailDeleteMarker is set in a not_found error if the lookup met a delete marker. Its value is the marker's version
+// id, or "null".
+const DetailDeleteMarker = "delete_marker"
+
+// Directories of each tenant that hold multipart uploads. Their files have no old versions, and expire.
+const (
+	// RecordsDir holds these and other records that are no files of users.
+	RecordsDir = "/.s3/"
+	// UploadsDir has an empty file for each upload under way, its record, named by the upload's id.
+	UploadsDir = RecordsDir + "uploads/"
+	// PartsDir has a directory with the parts of each upload, named by the upload's id.
+	PartsDir = RecordsDir + "parts/"
+)
