@@ -53,6 +53,7 @@ func (c *call) listAffected() error {
 	for _, f := range reply.Files {
 		out.Files = append(out.Files, api.AffectedFile{
 			Tenant: f.Tenant, Path: f.Path, Version: f.Version, SizeBytes: int64(f.SizeBytes), State: contentStateName(f.State), VolumeIDs: f.Volumes,
+			Old: f.Old,
 		})
 	}
 	if reply.Next != "" {

@@ -38,6 +38,7 @@ type Gateway interface {
 	// or the error in it.
 	Ask(ctx context.Context, request messages.Headed) (messages.Answer, error)
 	losses
+	versioned
 	// Cluster returns the cluster row, the workers and what the licence allows; sealed
 	// volumes are left out.
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)

@@ -33,13 +33,17 @@ func (c *call) getFile() error {
 	if err != nil {
 		return err
 	}
+	version, err := versionAsked(c.query)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
 	if wantReceipt {
-		return c.getReceipt(ctx, tenant, path)
+		return c.getReceipt(ctx, tenant, path, version)
 	}
 	for range maxResolves {
-		stat, err := statFile(ctx, c.s.gw, tenant, path, false)
+		stat, err := statVersion(ctx, c.s.gw, tenant, path, version, false)
 		if err != nil {
 			return err
 		}
@@ -67,8 +71,8 @@ func statFile(ctx context.Context, gw Gateway, tenant, path string, withVolumes 
 }
 
 // getReceipt answers with the receipt as it stands now.
-func (c *call) getReceipt(ctx context.Context, tenant, path string) error {
-	stat, err := statFile(ctx, c.s.gw, tenant, path, true)
+func (c *call) getReceipt(ctx context.Context, tenant, path string, version uint64) error {
+	stat, err := statVersion(ctx, c.s.gw, tenant, path, version, true)
 	if err != nil {
 		return err
 	}

@@ -11,32 +11,41 @@ import (
 
 // listFiles answers GET /files: one page in byte order.
 func (c *call) listFiles() error {
-	req, err := c.readList()
+	q, err := strictQuery(c.query, "prefix", "delimiter", "limit", "cursor")
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
-	defer cancel()
-	reply, err := c.s.gw.List(ctx, req)
-	if err == nil {
-		err = reply.GetError().Err("list")
+	req, err := c.readList(q)
+	if err == nil && q["cursor"] != "" {
+		req.After, err = decodeCursor(q["cursor"], req.Tenant, req.Prefix, req.Delimiter)
 	}
 	if err != nil {
 		return err
 	}
-	c.sayConsistency(reply.Unchecked)
+	reply, err := c.listPage(req)
+	if err != nil {
+		return err
+	}
 	c.scratch = appendList(c.scratch[:0], req, reply)
 	c.answerJSON(fasthttp.StatusOK)
 	return nil
 }
 
-// readList makes a List of a query.
-func (c *call) readList() (*messages.List, error) {
-	q, err := strictQuery(c.query, "prefix", "delimiter", "limit", "cursor")
+// listPage returns one page of any listing.
+func (c *call) listPage(req *messages.List) (*messages.ListReply, error) {
+	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
+	defer cancel()
+	reply, err := c.s.gw.List(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	req := &messages.List{Prefix: q["prefix"], Delimiter: q["delimiter"], Limit: model.MaxListLimit}
+	c.sayConsistency(reply.Unchecked)
+	return reply, reply.GetError().Err("list")
+}
+
+// readList returns the request for the first page that a query asks for.
+func (c *call) readList(q map[string]string) (req *messages.List, err error) {
+	req = &messages.List{Prefix: q["prefix"], Delimiter: q["delimiter"], Limit: model.MaxListLimit}
 	if req.Tenant, err = readTenant(c.h.tenant); err != nil {
 		return nil, err
 	}
@@ -52,11 +61,6 @@ func (c *call) readList() (*messages.List, error) {
 			return nil, model.Errorf(model.CodeInvalidArgument, "list", "the limit %q must be a number from 1 to %d", clip(text), model.MaxListLimit)
 		}
 		req.Limit = uint32(limit)
-	}
-	if cursor := q["cursor"]; cursor != "" {
-		if req.After, err = decodeCursor(cursor, req.Tenant, req.Prefix, req.Delimiter); err != nil {
-			return nil, err
-		}
 	}
 	return req, nil
 }

@@ -10,7 +10,8 @@ import (
 
 // deleteFile answers DELETE /files/{path}: 204.
 func (c *call) deleteFile() error {
-	if _, err := strictQuery(c.query); err != nil {
+	q, err := strictQuery(c.query, "version")
+	if err != nil {
 		return err
 	}
 	tenant, path, err := c.filePath()
@@ -23,6 +24,9 @@ func (c *call) deleteFile() error {
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
+	if version, given := q["version"]; given {
+		return c.deleteVersion(ctx, tenant, path, version)
+	}
 	if err := cond.resolveDate(ctx, c.s.gw, tenant, path); err != nil {
 		return err
 	}

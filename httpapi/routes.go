@@ -45,6 +45,10 @@ func storageRoutes() []declaration {
 		{"POST", "/move", needWrite, (*call).moveFile, json},
 		{"POST", "/copy", needWrite, (*call).copyFile, json},
 		{"POST", "/retier", needWrite, (*call).retierFiles, json},
+		{"GET", "/versions", needRead, (*call).listVersions, nil},
+		{"POST", "/versions/restore", needWrite, (*call).restoreVersion, json},
+		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
+		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
 		{"POST", "/batch", needWrite, (*call).postBatch, (*call).expectBatch},
 		{"POST", "/batch/read", needRead, (*call).readFiles, json}, // POST for its list of paths; it changes nothing
 		{"GET", "/cluster/status", needWatch, (*call).clusterStatus, nil},

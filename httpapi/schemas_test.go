@@ -24,10 +24,11 @@ var (
 		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{}, api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{}, api.PlacedVolume{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
+		api.VersionListing{}, api.VersionRef{}, api.VersioningRules{},
 	}
 	requests = []any{
 		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{}, api.RebalanceRequest{}, api.JobRequest{},
-		api.TierChange{}, api.QuotaChange{},
+		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{},
 		api.Config{}, // the schema is that of the change, too, in which every setting may be left out
 	}
 )

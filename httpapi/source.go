@@ -39,7 +39,10 @@ func (f *source) read(ctx context.Context, offset, to, limit int64, dst []byte) 
 	if model.CodeOf(err) != model.CodeNotFound {
 		return out, err
 	}
-	stat, err := statFile(ctx, f.gw, f.tenant, f.path, false)
+	stat, err := statVersion(ctx, f.gw, f.tenant, f.path, f.row.VersionID(), false)
+	if model.CodeOf(err) == model.CodeNotFound {
+		return dst, errVersionGone
+	}
 	if err != nil {
 		return dst, err
 	}

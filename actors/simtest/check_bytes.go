@@ -85,8 +85,8 @@ func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow)
 		return // whoever knows where the bytes are is down
 	}
 	extents := row.Extents
-	current, ok := c.Stat(clientTenant, path)
-	overwritten := !ok || current.Version != row.Version
+	current := c.Version(clientTenant, path, row.VersionID())
+	overwritten := current.GetVersion() != row.Version
 	switch {
 	case row.Manifest != 0 && overwritten:
 		return // its manifest may be gone

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -99,8 +100,10 @@ func entries(p api.Listing) iter.Seq[Entry] {
 }
 
 // Delete removes the file at path; not_found if there is none.
-func (c *Client) Delete(ctx context.Context, path string) error {
-	k := &call{op: "rm " + path, method: http.MethodDelete, path: "/files" + path}
+func (c *Client) Delete(ctx context.Context, path string) error { return c.remove(ctx, path, nil) }
+
+func (c *Client) remove(ctx context.Context, path string, query url.Values) error {
+	k := &call{op: "rm " + path, method: http.MethodDelete, path: "/files" + path, query: query}
 	whole, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	perhapsDone := false

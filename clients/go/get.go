@@ -48,6 +48,11 @@ type Resume struct {
 // not nil, is told of bytes written; a negative count takes back what a
 // restart discarded.
 func (c *Client) Get(ctx context.Context, path string, sink Sink, from Resume, progress func(int64)) (Info, error) {
+	return c.GetVersion(ctx, path, 0, sink, from, progress)
+}
+
+// GetVersion is Get for one version of a file, as Versions lists it. 0 is the current one.
+func (c *Client) GetVersion(ctx context.Context, path string, version uint64, sink Sink, from Resume, progress func(int64)) (Info, error) {
 	op := "get " + path
 	if err := model.CheckPath(path); err != nil {
 		return Info{}, err
@@ -55,7 +60,7 @@ func (c *Client) Get(ctx context.Context, path string, sink Sink, from Resume, p
 	if progress == nil {
 		progress = func(int64) {}
 	}
-	d := &download{c: c, op: op, path: path, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress}
+	d := &download{c: c, op: op, path: path, version: version, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress}
 	progress(from.Bytes)
 	err := c.repeat(ctx, op, true, func(number int) (bool, error) {
 		before := d.at.Bytes
@@ -72,6 +77,7 @@ func (c *Client) Get(ctx context.Context, path string, sink Sink, from Resume, p
 type download struct {
 	c        *Client
 	op, path string
+	version  uint64
 	sink     Sink
 	at       Resume
 	info     Info // of the version at.ETag, once an answer has told it
@@ -106,7 +112,7 @@ var errChanged = errors.New("the file is another version now")
 func (d *download) once(ctx context.Context, patience time.Duration) error {
 	ctx, w := newWatch(ctx, patience)
 	defer w.stop()
-	k := &call{op: d.op, method: http.MethodGet, path: "/files" + d.path, header: http.Header{}}
+	k := &call{op: d.op, method: http.MethodGet, path: "/files" + d.path, query: versionQuery(d.version), header: http.Header{}}
 	if d.at.Bytes > 0 {
 		if err := d.learnChecksum(ctx); err != nil {
 			return err
@@ -142,7 +148,7 @@ func (d *download) learnChecksum(ctx context.Context) error {
 	if d.info.ChecksumCRC32C != "" {
 		return nil
 	}
-	resp, err := d.c.send(ctx, &call{op: d.op, method: http.MethodHead, path: "/files" + d.path})
+	resp, err := d.c.send(ctx, &call{op: d.op, method: http.MethodHead, path: "/files" + d.path, query: versionQuery(d.version)})
 	if err != nil {
 		return err
 	}

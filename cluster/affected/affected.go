@@ -47,7 +47,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 		if p.Files = Merge(p.Files, piece); len(p.Files) > max(limit, 1) {
 			p.Files = p.Files[:len(p.Files)-1]
 			last := p.Files[len(p.Files)-1]
-			next = catalog.Behind(last.Tenant, last.Path, c.Version(last.Tenant, last.Path, last.Version))
+			next = catalog.Behind(last)
 			break
 		}
 	}

@@ -33,7 +33,7 @@ func (g *Gathering) Add(p Page) (more, room bool) {
 		}
 		if len(g.Files) == g.Limit {
 			last := g.Files[len(g.Files)-1]
-			g.Next = catalog.Behind(last.Tenant, last.Path)
+			g.Next = catalog.Behind(last)
 			break
 		}
 		g.Files = append(g.Files, f)

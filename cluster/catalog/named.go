@@ -38,8 +38,12 @@ func parseNamed(after string) (key string, chunk uint32) {
 func FilesOf(tenant string) string { return fileKey(tenant, "") + "\x00" + hex(0, 8) }
 
 // Behind returns the position of Named after a version of a file.
-func Behind(tenant, path string, row *messages.FileRow) string {
-	return rowKey(tenant, path, row) + "\x00\x00" + hex(0, 8)
+func Behind(f *messages.AffectedFile) string {
+	key := fileKey(f.Tenant, f.Path)
+	if f.Old {
+		key = oldKey(f.Tenant, f.Path, f.Version)
+	}
+	return key + "\x00\x00" + hex(0, 8)
 }
 
 // Among returns the tenant whose files a position of Named is among. ok is false at the end and among the uploads.

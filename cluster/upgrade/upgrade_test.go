@@ -88,6 +88,6 @@ func TestStand_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 	assert.True(t, Of(cluster, nodes, gone).Due(nil))
 	gone[1].State = messages.WorkerState_DECOMMISSIONED // it may come back, with what it holds
 	assert.False(t, Of(cluster, nodes, gone).Due(nil))
-	assert.False(t, Of(&messages.ClusterRow{ClusterVersion: 2}, nodes, rows(Newest, Newest, Newest)).Due(nil))
+	assert.False(t, Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes, rows(Newest, Newest, Newest)).Due(nil))
 	assert.False(t, Of(nil, nil, nil).Due(nil), "there is no cluster yet")
 }

@@ -132,6 +132,10 @@ func printAffected(out io.Writer, f *api.AffectedFile, asJSON bool) error {
 	for _, id := range f.VolumeIDs {
 		ids = append(ids, strconv.FormatUint(id, 10))
 	}
-	_, err := fmt.Fprintf(out, affectedRow, f.State, config.FormatBytes(f.SizeBytes), strconv.FormatUint(f.Version, 10), strings.Join(ids, ","), f.Tenant, f.Path)
+	name := f.Path
+	if f.Old {
+		name += " (old version)"
+	}
+	_, err := fmt.Fprintf(out, affectedRow, f.State, config.FormatBytes(f.SizeBytes), strconv.FormatUint(f.Version, 10), strings.Join(ids, ","), f.Tenant, name)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -162,4 +163,16 @@ func parseTier(text string) (model.Tier, error) {
 // printJSON writes v on one line.
 func (a *app) printJSON(v any) error {
 	return json.NewEncoder(a.stdout).Encode(v)
+}
+
+const day = 24 * time.Hour
+
+// parseSpan reads a positive length of time, such as 90s, 12h or 30d.
+func parseSpan(text string) (time.Duration, bool) {
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		n, err := strconv.ParseUint(days, 10, 16)
+		return time.Duration(n) * day, err == nil && n > 0
+	}
+	span, err := time.ParseDuration(text)
+	return span, err == nil && span > 0
 }

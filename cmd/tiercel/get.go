@@ -10,6 +10,7 @@ func (a *app) getCommand() *command {
 	var (
 		r     remote
 		fsync bool
+		past  pastFlags
 	)
 	cmd := &command{
 		Use:   "get SRC DST",
@@ -25,15 +26,23 @@ Directories that are missing on the way to DST, and in it, are made.
 A file gets its name only when all of it is there and its checksum is right. An older
 file of that name gets the new content and keeps its mode, owner and links. A DST that is
 a pipe or device is written to. An interrupted large download goes on where it stopped,
-also in the next run. Nothing below SRC is ever written outside of DST.`,
+also in the next run. Nothing below SRC is ever written outside of DST.
+
+In a directory with versioning ('tiercel versioning --help'), --at fetches the files as they
+were at one moment, whatever is written meanwhile.`,
 		Example: `  tiercel get /models/model.safetensors .
   tiercel get /datasets/v2 ./v2           # ./v2/…
   tiercel get /datasets/v2 ./data/        # ./data/v2/…
+  tiercel get --at 2h /models/llm ./llm   # as it was two hours ago
   tiercel get /projects/backup.sql - | psql mydb`,
 		Args: wantArgs(2, 2, "SRC and DST"),
 		RunE: func(c *command, args []string) error {
 			if args[1] == "/dev/stdout" {
 				args[1] = "-"
+			}
+			chosen, err := past.read(c)
+			if err != nil {
+				return err
 			}
 			conn, err := a.connect(c, &r)
 			if err != nil {
@@ -45,7 +54,7 @@ also in the next run. Nothing below SRC is ever written outside of DST.`,
 			}
 			progress, stop := a.watchProgress(r.quiet, "fetching")
 			sum, err := transfer.Get(c.Context(), conn, args[0], args[1],
-				transfer.GetOptions{Jobs: r.jobs, Fsync: fsync, Progress: progress, Stdout: a.stdout})
+				transfer.GetOptions{Past: chosen, Jobs: r.jobs, Fsync: fsync, Progress: progress, Stdout: a.stdout})
 			stop()
 			if err != nil {
 				return err
@@ -59,6 +68,7 @@ also in the next run. Nothing below SRC is ever written outside of DST.`,
 	r.addTo(cmd.Flags())
 	aboutFiles(cmd.Flags())
 	r.addJobs(cmd.Flags())
+	past.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&fsync, "fsync", false, "have every file on the disk before it counts as fetched")
 	return cmd
 }

@@ -17,6 +17,7 @@ var elsewhere = map[string]string{
 	"download": "get ARGS", "fetch": "get ARGS", "pull": "get ARGS", "cat": "get ARGS -", "read": "get ARGS -", "show": "get ARGS -",
 	"delete": "rm ARGS", "del": "rm ARGS", "remove": "rm ARGS", "unlink": "rm ARGS", "erase": "rm ARGS",
 	"list": "ls ARGS", "dir": "ls ARGS", "find": "ls -r ARGS", "tree": "ls -r ARGS", "stat": "ls -l ARGS", "head": "ls -l ARGS",
+	"versions": "versioning ls ARGS", "history": "versioning ls ARGS", "undelete": "rollback ARGS", "revert": "rollback ARGS",
 	"move": "mv ARGS", "rename": "mv ARGS", "copy": "cp ARGS",
 	"info": "status", "health": "status", "ping": "status", "df": "status", "du": "status", "cluster": "status",
 	"nodes": "workers", "node": "workers", "members": "workers", "peers": "workers", "servers": "workers",

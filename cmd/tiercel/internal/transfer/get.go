@@ -19,6 +19,7 @@ import (
 
 // GetOptions are the knobs of Get.
 type GetOptions struct {
+	Past     Past
 	Jobs     int
 	Fsync    bool // make files and their directories durable
 	Progress Progress
@@ -39,9 +40,12 @@ func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOption
 	defer t.stop(nil)
 	g := getter{c: c, o: o, tally: t}
 	var err error
-	if strings.HasSuffix(source, "/") {
+	switch {
+	case o.Past != Past{}:
+		err = g.past(run, source, dst)
+	case strings.HasSuffix(source, "/"):
 		err = g.tree(run, source, dst)
-	} else {
+	default:
 		err = g.named(run, source, dst)
 	}
 	if err != nil {
@@ -119,17 +123,19 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 
 // stream writes a file to w as it comes.
 func (g *getter) stream(ctx context.Context, file api.File, w io.Writer) {
-	info, err := g.c.Get(ctx, file.Path, &streamSink{w: w}, tiercel.Resume{}, g.o.Progress.Moved)
+	info, err := g.c.GetVersion(ctx, file.Path, g.version(file), &streamSink{w: w}, tiercel.Resume{}, g.o.Progress.Moved)
 	g.count(file.Path, info, err)
 }
 
 // tree fetches all files below source.
 func (g *getter) tree(ctx context.Context, source, dst string) error {
 	prefix := strings.TrimSuffix(source, "/") + "/"
-	next, stop := iter.Pull2(g.c.List(ctx, prefix, ""))
+	next, stop := iter.Pull2(g.list(ctx, prefix))
 	defer stop()
 	first, err, exists := next()
 	switch {
+	case !exists && g.o.Past.At != "":
+		return nothingThen("get", source)
 	case !exists:
 		if name, cut := strings.CutSuffix(source, "/"); cut && name != "" {
 			// An error of this question is none of what was asked.

@@ -48,7 +48,7 @@ func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name st
 		g.tally.fail(file.Path, err)
 		return
 	}
-	info, err := g.c.Get(ctx, file.Path, p, p.resume, g.o.Progress.Moved)
+	info, err := g.c.GetVersion(ctx, file.Path, g.version(file), p, p.resume, g.o.Progress.Moved)
 	if err == nil {
 		err = p.finish(g.o.Fsync)
 	} else {

@@ -1,0 +1,66 @@
+package tiercel
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"tiercel/httpapi/api"
+)
+
+// Now, as a moment, is the newest state of the files. All pages of one listing show the same state.
+const Now api.Timestamp = "now"
+
+// Versioning returns the rules that say which directories keep old versions.
+func (c *Client) Versioning(ctx context.Context) (api.VersioningRules, error) {
+	return get[api.VersioningRules](ctx, c, "versioning", "/versioning", nil)
+}
+
+// SetVersioning changes the rule of a directory, and returns all rules.
+func (c *Client) SetVersioning(ctx context.Context, change api.VersioningChange) (api.VersioningRules, error) {
+	return ask[api.VersioningRules](ctx, c, order{op: "versioning " + change.Prefix, method: http.MethodPut, path: "/versioning", body: change})
+}
+
+// Versions yields versions of the files whose paths begin with prefix: by path, and for each path newest first. If at
+// is empty it yields all versions and delete markers. Otherwise it yields the versions that were current at that
+// moment, or conflict if versioning has not kept them all. It ends after an error.
+func (c *Client) Versions(ctx context.Context, prefix string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
+	return func(yield func(api.FileVersion, error) bool) {
+		for cursor, more := "", true; more; more = cursor != "" {
+			page, err := get[api.VersionListing](ctx, c, "list "+prefix, "/versions", given("prefix", prefix, "at", string(at), "cursor", cursor))
+			if err != nil {
+				yield(api.FileVersion{}, err)
+				return
+			}
+			for _, v := range page.Versions {
+				if !yield(v, nil) {
+					return
+				}
+			}
+			cursor = page.NextCursor
+		}
+	}
+}
+
+// RestoreVersion makes an old version current again, as a new version, and returns that. No content is copied.
+func (c *Client) RestoreVersion(ctx context.Context, path string, version uint64) (api.VersionRef, error) {
+	return ask[api.VersionRef](ctx, c, order{
+		op: "roll back " + path, method: http.MethodPost, path: "/versions/restore", body: api.VersionRef{Path: path, Version: version},
+	})
+}
+
+// DeleteVersion removes a version or a delete marker for good; not_found if there is none. If it was the newest of its
+// path, the one before it becomes current.
+func (c *Client) DeleteVersion(ctx context.Context, path string, version uint64) error {
+	return c.remove(ctx, path, given("version", strconv.FormatUint(version, 10)))
+}
+
+// versionQuery returns the query that reads a version. 0 is the current one.
+func versionQuery(version uint64) url.Values {
+	if version == 0 {
+		return nil
+	}
+	return given("version", strconv.FormatUint(version, 10))
+}

@@ -1,0 +1,159 @@
+package transfer
+
+import (
+	"context"
+	"iter"
+	"strings"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+// Past chooses old versions: those that were current at a moment, or one version of one file. The zero value means the
+// current files.
+type Past struct {
+	At      api.Timestamp
+	Version uint64
+}
+
+// file returns the chosen version of the file at a path. It returns nil if the path was no file at the moment.
+func (p Past) file(ctx context.Context, c *tiercel.Client, path string) (*api.File, error) {
+	for v, err := range versionsOfFile(ctx, c, path, p.At) {
+		switch {
+		case err != nil:
+			return nil, err
+		case p.At != "" || v.Version == p.Version:
+			return &v.File, nil
+		}
+	}
+	if p.Version != 0 {
+		return nil, model.Errorf(model.CodeNotFound, "look up "+path, "there is no version %d; 'tiercel versioning ls %s' lists those that are kept", p.Version, path)
+	}
+	return nil, nil
+}
+
+// versionsOfFile yields the versions of exactly one path. If the moment cannot be read there, it yields nothing: the
+// path may name a directory with a rule of its own, and otherwise listing that directory gives the same error.
+func versionsOfFile(ctx context.Context, c *tiercel.Client, path string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
+	return func(yield func(api.FileVersion, error) bool) {
+		if strings.HasSuffix(path, "/") {
+			return
+		}
+		for v, err := range c.Versions(ctx, path, at) { // in byte order, a path comes before all that begin with it
+			if model.CodeOf(err) == model.CodeConflict || err == nil && v.Path != path || !yield(v, err) {
+				return
+			}
+		}
+	}
+}
+
+// Versions yields the versions of the file at a path, and then of the files below it. See tiercel.Client.Versions.
+func Versions(ctx context.Context, c *tiercel.Client, path string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
+	return func(yield func(api.FileVersion, error) bool) {
+		if err := checkRemote(path); err != nil {
+			yield(api.FileVersion{}, err)
+			return
+		}
+		for v, err := range versionsOfFile(ctx, c, path, at) {
+			if !yield(v, err) || err != nil {
+				return
+			}
+		}
+		c.Versions(ctx, strings.TrimSuffix(path, "/")+"/", at)(yield)
+	}
+}
+
+func nothingThen(verb, path string) error {
+	return model.Errorf(model.CodeNotFound, verb+" "+path,
+		"at that moment there was no file of this name, and none below it; 'tiercel versioning ls %s' shows the history", path)
+}
+
+// past fetches an old version of a file, or a directory as it was at one moment.
+func (g *getter) past(ctx context.Context, source, dst string) error {
+	file, err := g.o.Past.file(ctx, g.c, source)
+	switch {
+	case err != nil:
+		return err
+	case file == nil:
+		return g.tree(ctx, source, dst)
+	}
+	return g.single(ctx, *file, dst)
+}
+
+// version returns the version to ask for, or 0 for whichever is current.
+func (g *getter) version(file api.File) uint64 {
+	if g.o.Past == (Past{}) {
+		return 0
+	}
+	return file.Version
+}
+
+// list yields the files to fetch below a prefix.
+func (g *getter) list(ctx context.Context, prefix string) iter.Seq2[tiercel.Entry, error] {
+	if g.o.Past.At == "" {
+		return g.c.List(ctx, prefix, "")
+	}
+	return func(yield func(tiercel.Entry, error) bool) {
+		g.c.Versions(ctx, prefix, g.o.Past.At)(func(v api.FileVersion, err error) bool {
+			return yield(tiercel.Entry{File: v.File}, err)
+		})
+	}
+}
+
+// PlanRollback returns the steps that bring a file or directory back to a past state: the version to restore for each
+// file that has changed, and version 0 for each file that was added since and is to be deleted.
+func PlanRollback(ctx context.Context, c *tiercel.Client, path string, to Past) (steps []api.VersionRef, err error) {
+	if to.Version != 0 {
+		_, err := to.file(ctx, c, path)
+		return []api.VersionRef{{Path: path, Version: to.Version}}, err
+	}
+	then := map[string]bool{}
+	for v, err := range Versions(ctx, c, path, to.At) {
+		if err != nil {
+			return nil, err
+		}
+		if then[v.Path] = true; !v.Current {
+			steps = append(steps, api.VersionRef{Path: v.Path, Version: v.Version})
+		}
+	}
+	if len(then) == 0 { // more likely a wrong time than a wish to delete everything
+		return nil, nothingThen("roll back", path)
+	}
+	for v, err := range Versions(ctx, c, path, tiercel.Now) {
+		if err != nil {
+			return nil, err
+		}
+		if !then[v.Path] {
+			steps = append(steps, api.VersionRef{Path: v.Path})
+		}
+	}
+	return steps, nil
+}
+
+// Rollback carries out the steps of PlanRollback, file by file.
+func Rollback(ctx context.Context, c *tiercel.Client, steps []api.VersionRef, jobs int) (Summary, error) {
+	run, t := newTally(ctx)
+	defer t.stop(nil)
+	all := func(yield func(api.VersionRef, error) bool) {
+		for _, step := range steps {
+			if !yield(step, nil) {
+				return
+			}
+		}
+	}
+	err := forEach(run, jobs, all, func(step api.VersionRef) {
+		var err error
+		if step.Version == 0 {
+			err = c.Delete(run, step.Path)
+		} else {
+			_, err = c.RestoreVersion(run, step.Path, step.Version)
+		}
+		if err != nil {
+			t.fail(step.Path, err)
+			return
+		}
+		t.done(0)
+	})
+	return t.summary(ctx), err
+}

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cmd/tiercel/internal/transfer"
+	"tiercel/httpapi/api"
+)
+
+func (a *app) rollbackCommand() *command {
+	var (
+		r      remote
+		past   pastFlags
+		dryRun bool
+	)
+	cmd := &command{
+		Use:   "rollback PATH (--at WHEN | --version N)",
+		Short: "Bring a file or directory back to an earlier state",
+		Long: `Makes the versions current that PATH had at a moment, and deletes the files that were added
+since. It needs versioning ('tiercel versioning --help'). No content is copied, but each
+restored file counts again for the quota.
+
+The present state stays in the history, so a rollback can be rolled back. Files change one
+after the other; if the command is interrupted, repeat it with the same time.`,
+		Example: `  tiercel rollback /models/llm --at 2026-12-24T18:00:00Z --dry-run
+  tiercel rollback /models/llm/config.json --version 134`,
+		Args: wantArgs(1, 1, "one PATH"),
+		RunE: func(c *command, args []string) error {
+			to, err := past.read(c)
+			if err != nil {
+				return err
+			}
+			if to == (transfer.Past{}) {
+				return &usageError{err: fmt.Errorf("give --at WHEN or --version N; 'tiercel versioning ls %s' shows both", args[0])}
+			}
+			conn, err := a.connect(c, &r)
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			steps, err := transfer.PlanRollback(c.Context(), conn, args[0], to)
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				return a.printRollback(steps, r.output)
+			}
+			sum, err := transfer.Rollback(c.Context(), conn, steps, r.jobs)
+			if err != nil {
+				return err
+			}
+			return a.report(&r, "rolled back", false, sum)
+		},
+	}
+	r.addTo(cmd.Flags())
+	aboutFiles(cmd.Flags())
+	r.addJobs(cmd.Flags())
+	past.addTo(cmd.Flags())
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would change")
+	return cmd
+}
+
+func (a *app) printRollback(steps []api.VersionRef, output string) error {
+	if output == "json" {
+		return a.printJSON(map[string]any{"steps": append([]api.VersionRef{}, steps...)})
+	}
+	for _, step := range steps {
+		if step.Version == 0 {
+			fmt.Fprintf(a.stdout, "delete   %s\n", step.Path)
+		} else {
+			fmt.Fprintf(a.stdout, "restore  %s to version %d\n", step.Path, step.Version)
+		}
+	}
+	_, err := fmt.Fprintf(a.stdout, "%s would change\n", counted(len(steps), "file"))
+	return err
+}
+
+// pastFlags are --at and --version.
+type pastFlags struct {
+	at      string
+	version uint64
+}
+
+func (p *pastFlags) addAt(flags *pflag.FlagSet) {
+	flags.StringVar(&p.at, "at", "", "the state at the moment `WHEN`: 2026-12-24T18:00:00Z, how long ago (2h, 3d), or now")
+}
+
+func (p *pastFlags) addTo(flags *pflag.FlagSet) {
+	p.addAt(flags)
+	flags.Uint64Var(&p.version, "version", 0, "version `N` of a single file, as 'tiercel versioning ls' shows it")
+}
+
+// read returns what the flags choose. An empty value is wrong usage: it must not mean the current files.
+func (p *pastFlags) read(c *command) (transfer.Past, error) {
+	byTime, byNumber := c.Flags().Changed("at"), c.Flags().Changed("version")
+	switch {
+	case byTime && byNumber:
+		return transfer.Past{}, &usageError{err: errors.New("give either --at or --version")}
+	case byNumber && p.version == 0:
+		return transfer.Past{}, &usageError{err: errors.New("--version 0 names no version")}
+	case !byTime:
+		return transfer.Past{Version: p.version}, nil
+	case p.at == string(tiercel.Now):
+		return transfer.Past{At: tiercel.Now}, nil
+	}
+	at, err := time.Parse(time.RFC3339, p.at)
+	if ago, ok := parseSpan(p.at); ok {
+		at, err = time.Now().Add(-ago), nil
+	}
+	if err != nil {
+		return transfer.Past{}, &usageError{err: fmt.Errorf(
+			"--at %q is no moment; write a time with its zone (2026-12-24T18:00:00Z), how long ago (2h, 3d), or now", p.at)}
+	}
+	return transfer.Past{At: api.Timestamp(at.UTC().Format(time.RFC3339Nano))}, nil
+}

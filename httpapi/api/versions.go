@@ -1,0 +1,52 @@
+package api
+
+// The states of a VersioningRule.
+const (
+	VersioningEnabled   = "enabled"   // every write and delete keeps the version that it replaces
+	VersioningSuspended = "suspended" // versions from before stay; new writes replace each other
+	VersioningOff       = "off"       // in a VersioningChange: removes the rule
+)
+
+// VersioningRule says whether a directory keeps old versions. The rule with the longest prefix applies to a path.
+type VersioningRule struct {
+	Prefix      string `json:"prefix"` // ends with "/"
+	State       string `json:"state"`
+	KeepSeconds uint64 `json:"keep_seconds"` // how long a replaced version is kept; 0: for ever
+	// CompleteSince is the earliest moment at which the directory can be read. It is null while suspended.
+	CompleteSince *Timestamp `json:"complete_since"`
+}
+
+// VersioningRules are the rules of one tenant, by prefix.
+type VersioningRules struct {
+	Rules []VersioningRule `json:"rules"`
+}
+
+// VersioningChange creates, changes or removes the rule of a directory.
+type VersioningChange struct {
+	Prefix      string  `json:"prefix"`
+	State       string  `json:"state"`
+	KeepSeconds *uint64 `json:"keep_seconds,omitempty"` // nil: as it applies to the directory now
+}
+
+// FileVersion is a current or old version of a file, or a delete marker. Its Version names it for as long as it is kept.
+type FileVersion struct {
+	File
+	Current      bool       `json:"current"`       // a plain read of the path returns it
+	DeleteMarker bool       `json:"delete_marker"` // stands for a deletion and has no content
+	StoredAt     *Timestamp `json:"stored_at"`     // when it got its path, in microseconds; null: before versioning began
+}
+
+// VersionListing is one page of versions: by path, and for each path newest first. A page may be empty although more
+// follow.
+type VersionListing struct {
+	Versions   []FileVersion `json:"versions"`
+	Prefixes   []string      `json:"prefixes"`
+	At         *Timestamp    `json:"at"`          // asks for the same state again; null if no moment was asked for
+	NextCursor string        `json:"next_cursor"` // empty at the end
+}
+
+// VersionRef names one version of a file.
+type VersionRef struct {
+	Path    string `json:"path"`
+	Version uint64 `json:"version"`
+}
