@@ -10,7 +10,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )

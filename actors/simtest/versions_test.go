@@ -56,6 +56,7 @@ func TestStory_OldVersionsOutliveFailoversAndCompactionUntilTheyExpire(t *testin
 		master.turnOff(true)
 		p.answered(2)
 		master.turnOn()
+		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute))
 		p.wholeAgain("after a failover")
 		p.fill(24, model.TierCritical, map[string]string{}) // dead bytes around the versions
 		_, at := p.valuesOf(&messages.List{Prefix: "/models/", Of: messages.List_MOMENT, AtUnixUs: math.MaxInt64})
@@ -106,6 +107,7 @@ func TestStory_AMultipartUploadEndsOnceAndLeavesNothingBehind(t *testing.T) {
 		assert.Equal(t, value, p.value(path), "round %d", round)
 		if won[value]++; !master.node.Up() {
 			master.turnOn()
+			require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute))
 			p.wholeAgain("after a failover")
 		}
 	}
