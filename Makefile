@@ -16,11 +16,11 @@ SPECTRAL := 6.16.3
 # Simulation: SEEDS worlds, the first from SEED.
 SEEDS    ?= 1000
 SEED     ?= 1
-# make ci adds this many worlds from a seed nobody has seen.
+# make ci adds this many worlds. Their seed comes from the commit: each commit meets new worlds, and a run can be repeated.
 FRESH_SEEDS ?= 400
 CLUSTER_SEEDS ?= 80
-FRESH_SEED  := $(shell date +%s)
-# Of the planted bugs make test tries one of sixty and make ci one of thirty, others each time.
+FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
+# Of the planted bugs make test tries one of sixty and make ci one of thirty, others for each commit.
 SOME_PLANTED := $(shell expr $(FRESH_SEED) % 60 + 1)/60
 PLANTED      ?= $(shell expr $(FRESH_SEED) % 30 + 1)/30
 # Newest commit that users have. Its clusters are upgraded to the present one.

@@ -11,14 +11,7 @@ import (
 
 // listFiles answers GET /files: one page in byte order.
 func (c *call) listFiles() error {
-	q, err := strictQuery(c.query, "prefix", "delimiter", "limit", "cursor")
-	if err != nil {
-		return err
-	}
-	req, err := c.readList(q)
-	if err == nil && q["cursor"] != "" {
-		req.After, err = decodeCursor(q["cursor"], req.Tenant, req.Prefix, req.Delimiter)
-	}
+	req, err := c.readList()
 	if err != nil {
 		return err
 	}
@@ -43,8 +36,21 @@ func (c *call) listPage(req *messages.List) (*messages.ListReply, error) {
 	return reply, reply.GetError().Err("list")
 }
 
-// readList returns the request for the first page that a query asks for.
-func (c *call) readList(q map[string]string) (req *messages.List, err error) {
+// readList returns the request for the page of files that the query asks for.
+func (c *call) readList() (*messages.List, error) {
+	q, err := strictQuery(c.query, "prefix", "delimiter", "limit", "cursor")
+	if err != nil {
+		return nil, err
+	}
+	req, err := c.firstPage(q)
+	if err == nil && q["cursor"] != "" {
+		req.After, err = decodeCursor(q["cursor"], req.Tenant, req.Prefix, req.Delimiter)
+	}
+	return req, err
+}
+
+// firstPage returns the request for the first page of any listing.
+func (c *call) firstPage(q map[string]string) (req *messages.List, err error) {
 	req = &messages.List{Prefix: q["prefix"], Delimiter: q["delimiter"], Limit: model.MaxListLimit}
 	if req.Tenant, err = readTenant(c.h.tenant); err != nil {
 		return nil, err

@@ -127,7 +127,7 @@ func (c *call) listVersions() error {
 }
 
 func (c *call) readVersionList(q map[string]string, scope string) (*messages.List, error) {
-	req, err := c.readList(q)
+	req, err := c.firstPage(q)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (c *call) listVersioning() error {
 	if _, err := strictQuery(c.query); err != nil {
 		return err
 	}
-	req, err := c.readList(nil)
+	req, err := c.firstPage(nil)
 	if err != nil {
 		return err
 	}

@@ -112,7 +112,10 @@ func TestStory_AMultipartUploadEndsOnceAndLeavesNothingBehind(t *testing.T) {
 		}
 	}
 	assert.Len(t, won, 3, "each request wins now and then: %v", won)
-	p.story.world.Run(13 * time.Minute)
+	settings := proto.CloneOf(p.story.master().catalog.Cluster().Settings)
+	settings.UploadExpirySeconds = 10
+	require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath, &messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
+	p.story.world.Run(90 * time.Second)
 	left, _ := p.valuesOf(&messages.List{Prefix: model.RecordsDir})
 	assert.Empty(t, left, "parts are left")
 }
