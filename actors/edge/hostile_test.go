@@ -46,6 +46,7 @@ func startListening(t *testing.T) (*edge.Client, *live.Node) {
 	require.NoError(t, err)
 	opt := actors.DefaultOptions()
 	opt.ReserveBytes, opt.AppendPatience = 0, appendIn
+	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1 // of the host's disk
 	ready := make(chan struct{})
 	var once sync.Once
 	opt.Announced = func(ok bool, _ string) {

@@ -91,6 +91,7 @@ func startOn(t *testing.T, dir string, credit int64, between func(vfs.FS) vfs.FS
 	require.NoError(t, err)
 	opt := actors.DefaultOptions()
 	opt.ReserveBytes, opt.AppendPatience = 0, appendIn
+	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1 // of the host's disk
 	opt.License = signed.DevelopmentSet(license.Enterprise, time.Now())
 	for _, c := range change {
 		c(&opt)

@@ -1,12 +1,11 @@
 package simtest
 
 import (
+	"cmp"
 	"fmt"
-	"math"
+	"slices"
 	"strings"
 	"time"
-
-	"github.com/anishathalye/porcupine"
 
 	"tiercel/cluster/model"
 )
@@ -22,61 +21,33 @@ type register struct {
 // pair is the state of a group.
 type pair [2]register
 
-// object is a pair, and the newest write of a burst of each client that took effect there.
-type object struct {
-	pair pair
-	last [2][maxBursters]burst
-}
-
-// inTurn reports whether a write may take effect now: not after one that its client sent
-// later, to the same gateway. A write of an earlier burst may have gone another way.
-func (o *object) inTurn(in input) bool {
-	if in.burst.number == 0 {
-		return true
-	}
-	last := &o.last[in.path][in.burst.client]
-	if last.number == in.burst.number && last.place > in.burst.place {
-		return false
-	}
-	if last.number <= in.burst.number {
-		*last = in.burst
-	}
-	return true
-}
-
-// checkLinear checks invariants 2, 3 and 9: per group, the history is that of two
-// registers, and writes that a client sent one behind the other take effect in that order. Refused operations are left out: should one take effect all the same,
-// a read shows a value that no state explains. Undecided counts as a failure.
+// checkLinear checks invariants 2, 3 and 9. For each group, the history is that of two registers, writes take effect in
+// the order of their versions, and the writes of a burst in the order in which they were sent. Refused operations are
+// left out: should one take effect all the same, a read shows a value that no state explains.
 func checkLinear(history []operation) []string {
 	var bad []string
 	for g := range groups {
-		var ops []porcupine.Operation
-		for _, o := range history {
-			if o.in.group != g || refusedForGood(o.out) || o.in.kind == opGet && o.out.unknown {
-				continue
-			}
-			ret := o.ret
-			if o.out.unknown {
-				ret = math.MaxInt64 // it may take effect at any later time, or never
-			}
-			ops = append(ops, porcupine.Operation{ClientId: o.client, Input: o.in, Output: o.out, Call: o.call, Return: ret})
-		}
-		if r := porcupine.CheckOperationsTimeout(registers, ops, 30*time.Second); r != porcupine.Ok {
-			bad = append(bad, fmt.Sprintf("linearizability of %s and %s: %s\n%s", pathOf(g, 0), pathOf(g, 1), r, tell(ops)))
+		ops := slices.DeleteFunc(slices.Clone(history), func(o operation) bool {
+			return o.in.group != g || refusedForGood(o.out) || o.in.kind == opGet && o.out.unknown
+		})
+		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
+		if !newOrderSearch(ops).run() {
+			bad = append(bad, fmt.Sprintf("linearizability of %s and %s: no order explains\n%s",
+				pathOf(g, 0), pathOf(g, 1), tell(ops)))
 		}
 	}
 	return bad
 }
 
-// tell lists a history for a person, in order of call.
-func tell(ops []porcupine.Operation) string {
+// tell lists a history for a person.
+func tell(ops []operation) string {
 	var b strings.Builder
 	for _, o := range ops {
-		ret := time.Duration(o.Return).String()
-		if o.Return == math.MaxInt64 {
+		ret := time.Duration(o.ret).String()
+		if o.out.unknown {
 			ret = "?"
 		}
-		fmt.Fprintf(&b, "  %12v - %12s client %d %s\n", time.Duration(o.Call), ret, o.ClientId, describe(o.Input.(input), o.Output.(output)))
+		fmt.Fprintf(&b, "  %12v - %12s client %d %s\n", time.Duration(o.call), ret, o.client, describe(o.in, o.out))
 	}
 	return b.String()
 }
@@ -120,26 +91,6 @@ func refusedForGood(o output) bool {
 	}
 	return true
 }
-
-var registers = (&porcupine.NondeterministicModel{
-	Init: func() []any { return []any{object{}} },
-	Step: func(state, in, out any) []any {
-		var next []any
-		before := state.(object)
-		if in.(input).burst.number != 0 && out.(output).unknown {
-			next = append(next, before) // it never took effect
-		}
-		after := before
-		if after.inTurn(in.(input)) {
-			for _, s := range step1(before.pair, in.(input), out.(output)) {
-				after.pair = s
-				next = append(next, after)
-			}
-		}
-		return next
-	},
-	Equal: func(a, b any) bool { return a.(object) == b.(object) },
-}).ToModel()
 
 // step1 lists the states that may follow s when in gave out.
 func step1(s pair, in input, out output) []pair {

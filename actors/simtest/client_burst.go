@@ -11,12 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-const (
-	maxBurst = 6
-	// maxBursters bounds the clients whose bursts are checked: their places are part of the
-	// checker's state.
-	maxBursters = 8
-)
+const maxBurst = 6
 
 // burst is where a write stands among those that its client sent to one gateway, for one
 // path, without waiting for answers: they take effect in this order (invariant 9).
@@ -91,7 +86,7 @@ func (c *client) finishBurst(s *step) {
 		if o.ret == 0 {
 			o.ret = int64(c.story.world.Elapsed())
 		}
-		if !ordered || c.number >= maxBursters {
+		if !ordered {
 			o.in.burst = burst{}
 		}
 		if o.out.version != 0 {

@@ -75,6 +75,16 @@ func TestStory_ALicenceThatEndedByWrongClocksGoesOnWhenTheyAreRight(t *testing.T
 	}
 }
 
+func TestStory_ALicenceGoesOnAfterAClockWasAheadByMinutesAndThenByYears(t *testing.T) {
+	p := newClusterProbe(t, 1315, 1)
+	for _, by := range []time.Duration{decades, 90 * time.Second, decades, 0} {
+		p.story.master().node.SetWallClock(by)
+		follows := func() bool { return p.story.expired() == (by == decades) }
+		require.True(t, p.story.world.RunUntil(follows, 10*time.Second), "the clock is ahead by %v", by)
+	}
+	assert.Empty(t, p.story.bad)
+}
+
 func TestStory_TheStatusNamesTheNodeWhoseClockIsWrong(t *testing.T) {
 	p := newClusterProbe(t, 1320, 3)
 	warnings := func() string {

@@ -100,6 +100,12 @@ func takesBack(old *messages.LicenseRow, nowMs int64) bool {
 	return old.LeaptFromUnixMs != 0 && nowMs >= old.LeaptFromUnixMs && old.SeenUnixMs-nowMs >= wentBackMs
 }
 
+// TimeToNote returns the time that the log is told when the clocks say now. Clocks that are back before the start of a
+// fresh leap take back the whole leap and no more: the time before it may have come from a clock that was ahead, too.
+func TimeToNote(row *messages.LicenseRow, now time.Time) time.Time {
+	return time.UnixMilli(max(now.UnixMilli(), row.GetLeaptFromUnixMs()))
+}
+
 // NoteDue reports whether the log should be told what time it is: the licence has ended,
 // it was not told for long, or what it was told was wrong.
 func NoteDue(row *messages.LicenseRow, now time.Time) bool {

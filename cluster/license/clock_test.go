@@ -136,6 +136,26 @@ func TestNote_TakesBackALeapOfTheClocksUntilItIsADayOld(t *testing.T) {
 	assert.True(t, NoteDue(ahead, time.UnixMilli(20*year+hour)), "a leap that was right must be believed in the end")
 }
 
+func TestTimeToNote_RightClocksReviveALicenceAtOnceWhateverTheySaidBefore(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	offsets := []time.Duration{-year, -90 * time.Second, 90 * time.Second, 65 * time.Minute, 36 * time.Hour, 20 * year}
+	start := time.Unix(0, 0).Add(30 * year)
+	installed, _, _ := Install(nil, set(facts("a", start.UnixMilli(), start.Add(year).UnixMilli()), start.UnixMilli()), 1)
+	n := len(offsets)
+	for i := range n * n * n {
+		row, wrong := installed, []time.Duration{offsets[i%n], offsets[i/n%n], offsets[i/n/n], 0}
+		for second, by := range wrong {
+			now := start.Add(time.Duration(second)*time.Second + by)
+			if at := TimeToNote(row, now); NoteDue(row, at) {
+				row = Note(row, at.UnixMilli())
+			}
+			require.False(t, NoteDue(row, TimeToNote(row, now)), "%v: the log is told once", wrong)
+			require.GreaterOrEqual(t, row.SeenUnixMs, start.UnixMilli(), "%v", wrong)
+		}
+		require.False(t, row.Expired, "it stays ended after clocks that were off by %v", wrong)
+	}
+}
+
 // hourly are so many times from one on.
 func hourly(from int64, count int) (out []int64) {
 	for i := range count {

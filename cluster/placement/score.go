@@ -91,10 +91,10 @@ const (
 	Unreached      Refusal = "no_report"
 	FailingDisk    Refusal = "failing_disk"
 	Suspected      Refusal = "suspect"
-	SlowDisk       Refusal = "slow_disk"
 	AboveWatermark Refusal = "above_watermark"
 	Full           Refusal = "full"
 	TooSmall       Refusal = "too_small"
+	SlowDisk       Refusal = "slow_disk"
 	SameHost       Refusal = "same_host"
 )
 
@@ -179,8 +179,6 @@ func refuse(w *Worker, bytes uint64) (Refusal, string) {
 		return FailingDisk, w.Failing
 	case w.Suspect != "":
 		return Suspected, w.Suspect
-	case w.Slow != "":
-		return SlowDisk, w.Slow
 	case w.Watermark != "":
 		return AboveWatermark, w.Watermark
 	case w.Writable == 0:
@@ -189,6 +187,8 @@ func refuse(w *Worker, bytes uint64) (Refusal, string) {
 		return Full, fmt.Sprintf("%d bytes are writable, too little for another volume", w.Writable)
 	case w.Writable < bytes:
 		return TooSmall, fmt.Sprintf("%d bytes are writable, %d are asked for", w.Writable, bytes)
+	case w.Slow != "": // last, because allowSlow may lift it
+		return SlowDisk, w.Slow
 	}
 	return "", ""
 }

@@ -35,3 +35,10 @@ func TestPick_ASlowDiskIsUsedOnlyWhereACopyWouldBeMissing(t *testing.T) {
 		}
 	}
 }
+
+func TestPick_ASlowDiskThatIsFullGetsNoCopy(t *testing.T) {
+	full := worker("a", func(w *placement.Worker) { w.Slow, w.Writable = "it takes 100ms", 0 })
+	workers := []placement.Worker{full, worker("b"), worker("c")}
+	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 3}, workers, placement.DefaultWeights())
+	assert.ElementsMatch(t, []string{"b", "c"}, members)
+}

@@ -7,6 +7,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/tier"
+	"tiercel/messages"
 )
 
 // minCopies is what the tier asks for; one where the licence has no more.
@@ -29,11 +30,21 @@ func (p *planner) wanted(t model.Tier) int {
 // reason, when there are too few for the tier.
 func (p *planner) best(t model.Tier) (members []string, judged []placement.Judgement, why string) {
 	members, judged = p.pick(t, "", true)
+	if len(members) < p.minCopies(t) && slices.ContainsFunc(p.in.Workers, outOfOrder) {
+		p.useHeadroom[t] = true
+		members, judged = p.pick(t, "", true)
+	}
 	if least := p.minCopies(t); len(members) < least {
 		return nil, judged, fmt.Sprintf("%d of %d workers can take new content, the %s tier needs %d on hosts of their own%s",
 			len(members), p.present, t.Name(), least, placement.Refusals(judged))
 	}
 	return members, judged, ""
+}
+
+// outOfOrder reports whether a worker or its disk has failed, so that its open volumes must go on elsewhere.
+func outOfOrder(w Worker) bool {
+	return w.State != messages.WorkerState_LEFT &&
+		(w.State != messages.WorkerState_HEALTHY || w.Failing != "" || w.Suspect != "")
 }
 
 // pick chooses workers by score (docs/design.md "Placement"). lead, if not empty, must be the
@@ -47,6 +58,9 @@ func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...strin
 			continue
 		}
 		w.Open = p.load[w.Node]
+		if p.useHeadroom[t] {
+			w.Watermark = ""
+		}
 		if lasting {
 			w.Open, w.IOLoad, w.HasLatency = 0, -1, false
 		}

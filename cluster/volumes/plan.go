@@ -81,6 +81,7 @@ type Short map[model.Tier]string
 // Applying the actions and planning again converges to no actions.
 func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p := planner{in: in, byNode: make(map[string]*Worker, len(in.Workers)), load: make(map[string]int), open: make(map[model.Tier][]*open), short: Short{}}
+	p.useHeadroom = make(map[model.Tier]bool)
 	for i := range in.Workers {
 		w := &in.Workers[i]
 		p.byNode[w.Node] = w
@@ -117,6 +118,9 @@ type planner struct {
 	usable  []Usable
 	actions []Action
 	short   Short
+	// useHeadroom are the tiers that get new volumes on disks beyond disk.full_used_share, because a worker is out of
+	// order and there is no other place.
+	useHeadroom map[model.Tier]bool
 }
 
 // row judges one open volume.

@@ -32,6 +32,7 @@ func (ms *Membership) judgeLicense(ctx *runtime.Context, now time.Time) {
 	const key = "license"
 	row := ms.cluster.GetLicense()
 	clock, agreed := ms.commonTime(ctx, now)
+	clock = license.TimeToNote(row, clock)
 	if !agreed || !license.NoteDue(row, clock) || ms.underDecision(key, now) {
 		return
 	}

@@ -14,6 +14,9 @@ import urllib.request
 import tiercel
 
 BINARY = os.environ.get("TIERCEL") or os.path.join(os.path.dirname(__file__), "../../../bin/tiercel")
+PATIENCE_SECONDS = 180
+# With a capacity of its own, a node does not care which share of this machine's disk is used.
+SERVER_ENV = {**os.environ, "TIERCEL_CAPACITY": "4GiB"}
 
 
 def free_port() -> int:
@@ -27,7 +30,7 @@ class Node:
 
     def __init__(self) -> None:
         self.dir = tempfile.mkdtemp(prefix="tiercel-python-")
-        self.http, self.rpc = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
+        self.http = self.rpc = "127.0.0.1:0"  # the first start chooses the ports
         self.start()
 
     def start(self) -> None:
@@ -42,9 +45,12 @@ class Node:
                     self.http,
                     "--rpc",
                     self.rpc,
+                    "--s3",
+                    "off",
                 ],
                 stdout=subprocess.PIPE,
                 stderr=log,
+                env=SERVER_ENV,
                 text=True,
             )
         assert self.process.stdout
@@ -52,6 +58,7 @@ class Node:
         if not line.startswith("ready"):
             with open(os.path.join(self.dir, "log")) as log_text:
                 raise RuntimeError("the node did not start: " + log_text.read()[-2000:])
+        self.http, self.rpc = (re.findall(rf" {name}=(\S+)", line)[0] for name in ("http", "rpc"))
 
     def kill(self) -> None:
         """kill -9"""
@@ -69,6 +76,15 @@ class Node:
         return tiercel.Client(self.http, **options)
 
 
+def _workers(server: str) -> list:
+    """Returns the workers of a cluster; none while the server cannot say, as during a change of the master."""
+    try:
+        with urllib.request.urlopen(f"http://{server}/api/v1/storage/cluster/workers", timeout=30) as answer:
+            return list(json.load(answer)["workers"])
+    except OSError:
+        return []
+
+
 class Cluster:
     """Three nodes."""
 
@@ -79,22 +95,38 @@ class Cluster:
                 [BINARY, "dev", "--nodes", "3", "--data-dir", os.path.join(self.dir, "data")],
                 stdout=subprocess.PIPE,
                 stderr=log,
+                env=SERVER_ENV,
                 text=True,
             )
-        self.servers, self.pids = [], []
-        assert self.process.stdout
-        for line in self.process.stdout:
-            self.servers += re.findall(r"^ready http=(\S+)", line)
-            if "process ids" in line:
-                self.pids = [int(pid) for pid in re.findall(r"node-\d+ (\d+)", line)]
-                break
-        while not self._all_vote():
-            time.sleep(0.05)
+        try:
+            self._wait_until_formed()
+        except BaseException:
+            self.close()
+            raise
 
-    def _all_vote(self) -> bool:
-        """Reports whether any one node may fail: a new cluster takes its voters in one by one."""
-        with urllib.request.urlopen(f"http://{self.servers[0]}/api/v1/storage/cluster/workers", timeout=30) as answer:
-            return [w["role"] in ("voter", "master") for w in json.load(answer)["workers"]] == [True] * 3
+    def _wait_until_formed(self) -> None:
+        """Sets servers and pids, both in the same order, with the master first."""
+        assert self.process.stdout
+        ready, pids = [], {}
+        for line in self.process.stdout:
+            ready += re.findall(r"^ready http=(\S+)", line)  # in the order in which the nodes became ready
+            if "process ids" in line:
+                pids = {f"host-{n}": int(pid) for n, pid in re.findall(r"node-(\d+) (\d+)", line)}
+                break
+        if not pids:
+            with open(os.path.join(self.dir, "log")) as log:
+                raise RuntimeError("the cluster did not start: " + log.read()[-2000:])
+        # A new cluster takes its voters in one by one. Any node may fail only when all three vote.
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while True:
+            workers = sorted(_workers(ready[0]), key=lambda w: w["role"])
+            if [w["role"] for w in workers] == ["master", "voter", "voter"]:
+                break
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"the cluster did not get three voters: {workers}")
+            time.sleep(0.05)
+        self.servers = [w["http_address"] for w in workers]
+        self.pids = [pids[w["host"]] for w in workers]
 
     def kill(self, node: int) -> None:
         os.kill(self.pids[node], signal.SIGKILL)

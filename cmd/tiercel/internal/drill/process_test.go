@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,7 +27,17 @@ var (
 )
 
 // TestMain takes away what build has made: it is large, and each run makes one.
+// hideFullDisk gives all servers the free space of this machine's disk as their capacity, if that disk is so full that
+// they would soon warn of it and open no volumes. A drill's own --capacity goes first.
+func hideFullDisk() {
+	var disk syscall.Statfs_t
+	if syscall.Statfs(os.TempDir(), &disk) == nil && disk.Bavail < disk.Blocks/4 {
+		os.Setenv("TIERCEL_CAPACITY", fmt.Sprint(disk.Bavail*uint64(disk.Bsize)))
+	}
+}
+
 func TestMain(m *testing.M) {
+	hideFullDisk()
 	status := m.Run()
 	if binary != "" {
 		_ = os.RemoveAll(filepath.Dir(binary)) // it lies in the system's temporary directory
