@@ -74,7 +74,7 @@ func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 }
 
 func TestAffected_ACursorMayNameTheLongestPath(t *testing.T) {
-	place := "f/" + string(make([]byte, 64)) + "\x00" + string(make([]byte, model.MaxPathBytes)) + "\x00\x00" + "00000000"
+	place := "f/" + string(make([]byte, 64)) + "\x00" + string(make([]byte, model.MaxStoredPathBytes)) + "\x00\x00" + "00000000"
 	got, err := decodeCursor(encodeCursor("acme", "affected", "lost", place), "acme", "affected", "lost")
 	require.NoError(t, err)
 	assert.Equal(t, place, got)

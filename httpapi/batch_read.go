@@ -142,7 +142,7 @@ func decodePaths(text []byte) ([]string, error) {
 		case len(paths) == model.MaxBatchReadPaths:
 			return nil, model.Errorf(model.CodeTooLarge, "read body", "at most %d paths are read at once; ask for the rest in another request", model.MaxBatchReadPaths)
 		}
-		if err := model.CheckPath(path); err != nil {
+		if err := model.CheckStoredPath(path); err != nil {
 			return nil, badJSON("path %d (%s): %s", len(paths), clip(path), messageOf(err))
 		}
 		paths = append(paths, path)

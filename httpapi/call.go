@@ -37,6 +37,7 @@ type call struct {
 	body        *body      // nil until a handler reads it
 	streaming   bool       // a stream finishes the call's accounts
 	withdrawn   bool       // only looked at: the handler opens accounts of its own
+	longPath    bool       // only a file that S3 has stored can have the path
 	said        []byte     // the JSON body, for the audit log
 	failed      model.Code // of the error that was answered
 }
@@ -96,7 +97,7 @@ func (c *call) end() {
 	}
 	c.h.reset()
 	c.ctx, c.conn, c.route, c.path, c.query, c.who, c.said = nil, nil, nil, nil, nil, nil, nil
-	c.digests, c.body = nil, nil
+	c.digests, c.body, c.longPath = nil, nil, false
 	calls.Put(c)
 }
 
@@ -154,6 +155,9 @@ func (c *call) closeAfter() {
 
 // fail answers with an error.
 func (c *call) fail(err error) {
+	if c.longPath && model.CodeOf(err) == model.CodeNotFound {
+		err = badTarget("the path has more than the %d bytes that are allowed, and no S3 object has it", model.MaxPathBytes)
+	}
 	e := clientError(err)
 	c.failed = e.Code
 	if e.Code == model.CodeInternal || e.Code == model.CodeCorrupt {
@@ -191,10 +195,11 @@ func (c *call) context(d time.Duration) (context.Context, context.CancelFunc) {
 }
 
 // filePath and tenant name the file a request is about.
-func (c *call) filePath() (tenant, path string, err error) {
-	if path, err = decodePath(c.path[len(basePath)+len("/files"):]); err != nil {
+func (c *call) filePath(check func(string) error) (tenant, path string, err error) {
+	if path, err = decodePath(c.path[len(basePath)+len("/files"):], check); err != nil {
 		return "", "", err
 	}
+	c.longPath = len(path) > model.MaxPathBytes
 	tenant, err = readTenant(c.h.tenant)
 	return tenant, path, err
 }

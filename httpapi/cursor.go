@@ -26,7 +26,7 @@ func encodeCursor(tenant, prefix, delimiter, place string) string {
 }
 
 func decodeCursor(cursor, tenant, prefix, delimiter string) (place string, err error) {
-	const longest = 4 + model.MaxPathBytes + 8 + maxTenantPlace                                           // a gateway may mark a place behind a prefix, or in the files of a tenant
+	const longest = 4 + model.MaxStoredPathBytes + 8 + maxTenantPlace                                     // a gateway may mark a place behind a prefix, or in the files of a tenant
 	if len(cursor) <= base64.RawURLEncoding.EncodedLen(longest) && !strings.ContainsAny(cursor, "\r\n") { // the decoder passes over them
 		raw, err := base64.RawURLEncoding.Strict().DecodeString(cursor)
 		if err == nil && len(raw) > 4 {

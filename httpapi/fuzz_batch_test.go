@@ -84,7 +84,7 @@ func FuzzBatchPaths(f *testing.F) {
 		}
 		require.NotEmpty(t, paths)
 		for _, p := range paths {
-			require.NoError(t, model.CheckPath(p))
+			require.NoError(t, model.CheckStoredPath(p))
 		}
 	})
 }

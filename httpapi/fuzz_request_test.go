@@ -70,17 +70,17 @@ func (g *wary) PutBatch(ctx context.Context, req *model.BatchRequest, answer fun
 }
 
 func (g *wary) Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error) {
-	g.check("stat", g.own(tenant), model.CheckPath(path))
+	g.check("stat", g.own(tenant), model.CheckStoredPath(path))
 	return g.fakeGateway.Stat(ctx, tenant, path, withVolumes)
 }
 
 func (g *wary) Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error) {
-	g.check("delete", g.own(tenant), model.CheckPath(path))
+	g.check("delete", g.own(tenant), model.CheckStoredPath(path))
 	return g.fakeGateway.Delete(ctx, tenant, path, cond)
 }
 
 func (g *wary) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	g.check("list", g.own(req.Tenant), model.CheckPrefix(req.Prefix))
+	g.check("list", g.own(req.Tenant), model.CheckStoredPrefix(req.Prefix))
 	if req.Limit < 1 || req.Limit > model.MaxListLimit || req.Delimiter != "" && req.Delimiter != "/" {
 		g.check("list", fmt.Errorf("%v", req))
 	}
@@ -88,12 +88,12 @@ func (g *wary) List(ctx context.Context, req *messages.List) (*messages.ListRepl
 }
 
 func (g *wary) Move(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error) {
-	g.check("move", g.own(tenant), model.CheckPath(from), model.CheckPath(to))
+	g.check("move", g.own(tenant), model.CheckStoredPath(from), model.CheckPath(to))
 	return g.fakeGateway.Move(ctx, tenant, from, to, overwrite)
 }
 
 func (g *wary) Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error) {
-	g.check("copy", g.own(tenant), model.CheckPath(from), model.CheckPath(to))
+	g.check("copy", g.own(tenant), model.CheckStoredPath(from), model.CheckPath(to))
 	return g.fakeGateway.Copy(ctx, tenant, from, to, overwrite)
 }
 

@@ -80,7 +80,7 @@ func FuzzListQuery(f *testing.F) {
 		if refused(t, err) {
 			return
 		}
-		require.NoError(t, model.CheckPrefix(req.Prefix))
+		require.NoError(t, model.CheckStoredPrefix(req.Prefix))
 		require.True(t, req.Delimiter == "" || req.Delimiter == "/")
 		require.True(t, 1 <= req.Limit && req.Limit <= model.MaxListLimit)
 	})

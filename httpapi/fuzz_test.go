@@ -29,7 +29,7 @@ func FuzzPath(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		path, err := decodePath(raw)
+		path, err := decodePath(raw, model.CheckPath)
 		if refused(t, err) {
 			return
 		}

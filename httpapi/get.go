@@ -21,7 +21,7 @@ const maxResolves = 4
 // getFile answers GET and HEAD /files/{path}: the content, a part of it, or with
 // ?receipt where it is.
 func (c *call) getFile() error {
-	tenant, path, err := c.filePath()
+	tenant, path, err := c.filePath(model.CheckStoredPath)
 	if err != nil {
 		return err
 	}

@@ -138,12 +138,12 @@ func (o object) tier(key string) (model.Tier, error) {
 }
 
 // path returns a field that must be a file path.
-func (o object) path(key string) (string, error) {
+func (o object) path(key string, check func(string) error) (string, error) {
 	p, err := o.text(key)
 	if err != nil {
 		return "", err
 	}
-	if err := model.CheckPath(p); err != nil {
+	if err := check(p); err != nil {
 		return "", badJSON("the field %q: %s", key, messageOf(err))
 	}
 	return p, nil

@@ -55,7 +55,7 @@ func (c *call) firstPage(q map[string]string) (req *messages.List, err error) {
 	if req.Tenant, err = readTenant(c.h.tenant); err != nil {
 		return nil, err
 	}
-	if err := model.CheckPrefix(req.Prefix); err != nil {
+	if err := model.CheckStoredPrefix(req.Prefix); err != nil {
 		return nil, err
 	}
 	if err := checkDelimiter(req.Delimiter); err != nil {

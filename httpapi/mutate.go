@@ -14,7 +14,7 @@ func (c *call) deleteFile() error {
 	if err != nil {
 		return err
 	}
-	tenant, path, err := c.filePath()
+	tenant, path, err := c.filePath(model.CheckStoredPath)
 	if err != nil {
 		return err
 	}
@@ -55,10 +55,10 @@ func (c *call) readRelocation() (r relocation, err error) {
 	if err != nil {
 		return r, err
 	}
-	if r.from, err = obj.path("from"); err != nil {
+	if r.from, err = obj.path("from", model.CheckStoredPath); err != nil {
 		return r, err
 	}
-	if r.to, err = obj.path("to"); err != nil {
+	if r.to, err = obj.path("to", model.CheckPath); err != nil {
 		return r, err
 	}
 	r.overwrite, err = obj.flag("overwrite")
@@ -169,7 +169,7 @@ func (c *call) readRetier() (*model.RetierRequest, error) {
 	case onePath && obj["after"] != nil:
 		return nil, badJSON("the field \"after\" goes with \"prefix\": it is the \"next\" of the answer before")
 	case onePath:
-		req.Path, err = obj.path("path")
+		req.Path, err = obj.path("path", model.CheckStoredPath)
 		return req, err
 	}
 	if req.After, err = obj.text("after"); err != nil {

@@ -71,7 +71,7 @@ func (c *call) readPut() (req *model.PutRequest, cond writeConditions, err error
 	if _, err = strictQuery(c.query); err != nil {
 		return nil, cond, err
 	}
-	if req.Tenant, req.Path, err = c.filePath(); err != nil {
+	if req.Tenant, req.Path, err = c.filePath(model.CheckPath); err != nil {
 		return nil, cond, err
 	}
 	if req.Size, err = c.bodySize(); err != nil {

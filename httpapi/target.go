@@ -35,8 +35,8 @@ func splitTarget(target []byte) (path, query []byte, err error) {
 // decodePath turns the part of the target behind /files into a checked file
 // path. It is decoded exactly once (docs/api.md "Paths"), slashes too, and judged
 // afterwards: what hides behind an escape is judged like what is written plainly.
-func decodePath(raw []byte) (string, error) {
-	if len(raw) > 3*model.MaxPathBytes {
+func decodePath(raw []byte, check func(string) error) (string, error) {
+	if len(raw) > 3*model.MaxStoredPathBytes {
 		return "", badTarget("the path has %d bytes as written; at most %d are allowed once decoded", len(raw), model.MaxPathBytes)
 	}
 	var buf [model.MaxPathBytes]byte
@@ -53,7 +53,7 @@ func decodePath(raw []byte) (string, error) {
 		out = append(out, b)
 	}
 	path := string(out)
-	if err := model.CheckPath(path); err != nil {
+	if err := check(path); err != nil {
 		return "", err
 	}
 	return path, nil

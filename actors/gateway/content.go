@@ -12,8 +12,11 @@ import (
 	"tiercel/messages"
 )
 
-// maxBeginItems bounds one Begin; what has queued beyond it travels in the next.
-const maxBeginItems = 1024
+// Limits of one Begin, which must fit into a message. What has queued beyond them travels in the next.
+const (
+	maxBeginItems     = 1024
+	maxBeginPathBytes = runtime.MaxMessageBytes / 2
+)
 
 // retryBegin asks for a volume again after a short pause.
 type retryBegin struct{}
@@ -68,12 +71,12 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 		return
 	}
 	m := &messages.Begin{Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.begin), maxBeginItems))}
-	rest := g.begin[:0]
+	rest, pathBytes := g.begin[:0], 0
 	for _, o := range g.begin {
 		if g.ops[o.id] != o || o.state != needVolume {
 			continue // answered meanwhile
 		}
-		if len(m.Items) == maxBeginItems {
+		if pathBytes += len(o.file.Path); len(m.Items) == maxBeginItems || pathBytes > maxBeginPathBytes {
 			rest = append(rest, o)
 			continue
 		}
@@ -139,6 +142,10 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			retry = g.refused(ctx, o, grant.Error.Err("begin")) || retry
 			continue
 		}
+		if err := g.checkRecordPath(o.file.Path); err != nil {
+			g.fail(ctx, o, err)
+			continue
+		}
 		if o.opening {
 			g.finish(ctx, o, nil, nil)
 			continue
@@ -170,6 +177,16 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		ctx.After(retryPause, retryBegin{})
 	}
 	g.flushBegin(ctx)
+}
+
+// checkRecordPath refuses a long path while a node may run an older program, which would take its record for damage.
+func (g *Gateway) checkRecordPath(path string) error {
+	if len(path) <= model.MaxPathBytes || g.master.GetCluster().GetClusterVersion() >= model.LongPathsSince {
+		return nil
+	}
+	return model.Errorf(model.CodeInvalidArgument, "put",
+		"the path has %d bytes; more than %d need cluster version %d: finish the upgrade of all nodes",
+		len(path), model.MaxPathBytes, model.LongPathsSince)
 }
 
 // target is a volume that content goes to.

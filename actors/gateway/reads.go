@@ -87,14 +87,14 @@ func checkName(tenant, path string) error {
 	if err := model.CheckTenant(tenant); err != nil {
 		return err
 	}
-	return model.CheckPath(path)
+	return model.CheckStoredPath(path)
 }
 
 func checkList(m *messages.List) error {
 	if err := model.CheckTenant(m.Tenant); err != nil {
 		return err
 	}
-	return model.CheckPrefix(m.Prefix)
+	return model.CheckStoredPrefix(m.Prefix)
 }
 
 // flushReads asks for an index for all that waits, one batch at a time.

@@ -60,7 +60,7 @@ func checkFile(f *messages.FileAttributes, idempotencyKey string) error {
 	if err := model.CheckTenant(f.Tenant); err != nil {
 		return err
 	}
-	if err := model.CheckPath(f.Path); err != nil {
+	if err := model.CheckStoredPath(f.Path); err != nil {
 		return err
 	}
 	if t := model.Tier(f.TierAsked); f.TierAsked != 0 && (f.TierAsked > 255 || !t.Valid()) {
@@ -129,7 +129,7 @@ func (g *Gateway) onDelete(ctx *runtime.Context, m *messages.Delete) {
 			DeleteFile: &messages.DeleteFile{Tenant: m.Tenant, Path: m.Path, Conditions: m.Conditions},
 		}}
 	}
-	g.admitChecked(ctx, m.Header, o, model.CheckTenant(m.Tenant), model.CheckPath(m.Path))
+	g.admitChecked(ctx, m.Header, o, model.CheckTenant(m.Tenant), model.CheckStoredPath(m.Path))
 }
 
 func (g *Gateway) onMove(ctx *runtime.Context, m *messages.Move) {
@@ -142,7 +142,8 @@ func (g *Gateway) onMove(ctx *runtime.Context, m *messages.Move) {
 			MoveFile: &messages.MoveFile{Tenant: m.Tenant, From: m.From, To: m.To, Overwrite: m.Overwrite},
 		}}
 	}
-	g.admitChecked(ctx, m.Header, o, model.CheckTenant(m.Tenant), model.CheckPath(m.From), model.CheckPath(m.To))
+	g.admitChecked(ctx, m.Header, o, model.CheckTenant(m.Tenant),
+		model.CheckStoredPath(m.From), model.CheckStoredPath(m.To))
 }
 
 // onCompose makes a file of the content of others.

@@ -25,6 +25,10 @@
 // is not retried if nobody listens there: the address is wrong more often than the server
 // restarts.
 //
+// There is a limit to that: the cluster remembers only the last 10,000 keys of a tenant, and
+// batches and deletes have none. A repeat after a lost answer can therefore undo what another
+// client has done to the same path in between.
+//
 // With several servers the next attempt goes at once to another one; there is a pause only
 // when all have failed. All calls then stay with the server that answers. With Options.Learn
 // a client that is in use for a while learns the other nodes of the cluster from the first.

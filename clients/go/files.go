@@ -142,10 +142,11 @@ func (c *Client) Copy(ctx context.Context, from, to string, size int64, overwrit
 }
 
 func (c *Client) transferOnServer(ctx context.Context, patience time.Duration, verb, route, from, to string, overwrite bool) error {
-	for _, path := range []string{from, to} {
-		if err := model.CheckPath(path); err != nil {
-			return err
-		}
+	if err := model.CheckStoredPath(from); err != nil {
+		return err
+	}
+	if err := model.CheckPath(to); err != nil {
+		return err
 	}
 	k := &call{op: verb + " " + from, method: http.MethodPost, path: route}
 	if err := k.carryJSON(api.Relocation{From: from, To: to, Overwrite: overwrite}); err != nil {

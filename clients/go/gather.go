@@ -31,7 +31,7 @@ func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, e
 		for len(paths) > 0 {
 			err := broken
 			if err == nil {
-				err = model.CheckPath(paths[0])
+				err = model.CheckStoredPath(paths[0])
 			}
 			if err != nil {
 				if !yield(nil, err) {
@@ -41,7 +41,7 @@ func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, e
 				continue
 			}
 			n := 1
-			for n < min(len(paths), gatherPaths) && model.CheckPath(paths[n]) == nil {
+			for n < min(len(paths), gatherPaths) && model.CheckStoredPath(paths[n]) == nil {
 				n++
 			}
 			g := &gathering{c: c, paths: paths[:n], yield: yield}

@@ -54,7 +54,7 @@ func (c *Client) Get(ctx context.Context, path string, sink Sink, from Resume, p
 // GetVersion is Get for one version of a file, as Versions lists it. 0 is the current one.
 func (c *Client) GetVersion(ctx context.Context, path string, version uint64, sink Sink, from Resume, progress func(int64)) (Info, error) {
 	op := "get " + path
-	if err := model.CheckPath(path); err != nil {
+	if err := model.CheckStoredPath(path); err != nil {
 		return Info{}, err
 	}
 	if progress == nil {

@@ -13,19 +13,19 @@ import (
 
 // checkName refuses a tenant or path that is not canonical, because a stored file must remain possible to list, recover
 // and delete.
-func checkName(tenant, path string) *messages.CommandResult {
+func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 	if checkOwner(tenant) != nil {
 		return refuse("bad_tenant")
 	}
-	if model.CheckPath(path) != nil {
+	if model.CheckStoredPath(path) != nil || len(path) > model.MaxPathBytes && !c.since(model.LongPathsSince) {
 		return refuse("bad_path")
 	}
 	return nil
 }
 
 // checkAttributes refuses a file with attributes that a row must not have.
-func checkAttributes(e entry, file *messages.FileAttributes) *messages.CommandResult {
-	if refused := checkName(file.GetTenant(), file.GetPath()); refused != nil {
+func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messages.CommandResult {
+	if refused := c.checkName(file.GetTenant(), file.GetPath()); refused != nil {
 		return refused
 	}
 	if file.SizeBytes > model.MaxContentBytes {

@@ -136,7 +136,7 @@ func (c *Catalog) ownerOf(move *messages.MoveExtents) (*extentOwner, *messages.C
 		}
 		return &extentOwner{tier: u.tier, manifest: u.id, chunks: map[uint32][]*messages.Extent{}}, nil
 	}
-	if refused := checkName(move.Tenant, move.Path); refused != nil {
+	if refused := c.checkName(move.Tenant, move.Path); refused != nil {
 		return nil, refused
 	}
 	row := c.Version(move.Tenant, move.Path, move.Version)

@@ -18,7 +18,7 @@ type composePart struct {
 // composeFile creates a file from the content of others and removes these. Their extents now belong to the new file.
 func (c *Catalog) composeFile(e entry, compose *messages.ComposeFile) *messages.CommandResult {
 	file := compose.GetFile()
-	if refused := checkAttributes(e, file); refused != nil {
+	if refused := c.checkAttributes(e, file); refused != nil {
 		return refused
 	}
 	if known := c.repeated(e, file); known != nil {
@@ -81,7 +81,7 @@ func (c *Catalog) composeParts(file *messages.FileAttributes, compose *messages.
 	size, extents := uint64(0), uint64(0)
 	for _, named := range compose.Parts {
 		path := compose.Directory + "/" + named.GetName()
-		if refused := checkName(file.Tenant, path); refused != nil {
+		if refused := c.checkName(file.Tenant, path); refused != nil {
 			return nil, refused
 		}
 		p := composePart{key: fileKey(file.Tenant, path)}

@@ -32,7 +32,7 @@ func (c *Catalog) tenantOf(name string) *tenant {
 // putFile stores a file whose content is durable, and replaces the present file at its path.
 func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResult {
 	file := put.GetFile()
-	if refused := checkAttributes(e, file); refused != nil {
+	if refused := c.checkAttributes(e, file); refused != nil {
 		return refused
 	}
 	if known := c.repeated(e, file); known != nil {
@@ -63,7 +63,7 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 
 // deleteFile removes a file and releases its extents.
 func (c *Catalog) deleteFile(e entry, del *messages.DeleteFile) *messages.CommandResult {
-	if refused := checkName(del.GetTenant(), del.GetPath()); refused != nil {
+	if refused := c.checkName(del.GetTenant(), del.GetPath()); refused != nil {
 		return refused
 	}
 	key := fileKey(del.Tenant, del.Path)
@@ -93,10 +93,10 @@ func (c *Catalog) noteRemoval(e entry, tenant string) {
 
 // moveFile changes the path of a file. It keeps its content, tier and times, and gets a new version.
 func (c *Catalog) moveFile(e entry, move *messages.MoveFile) *messages.CommandResult {
-	if refused := checkName(move.GetTenant(), move.GetFrom()); refused != nil {
+	if refused := c.checkName(move.GetTenant(), move.GetFrom()); refused != nil {
 		return refused
 	}
-	if refused := checkName(move.Tenant, move.To); refused != nil {
+	if refused := c.checkName(move.Tenant, move.To); refused != nil {
 		return refused
 	}
 	if move.From == move.To {

@@ -90,7 +90,7 @@ func (c *Catalog) uploadOf(e entry, id uint64, tenant string) (*upload, *message
 // commitUpload makes a file of everything that an upload has staged. If it is refused, the upload stays as it is.
 func (c *Catalog) commitUpload(e entry, commit *messages.CommitUpload) *messages.CommandResult {
 	file := commit.GetFile()
-	if refused := checkAttributes(e, file); refused != nil {
+	if refused := c.checkAttributes(e, file); refused != nil {
 		return refused
 	}
 	u, missing := c.uploadOf(e, commit.Upload, file.Tenant)

@@ -72,7 +72,7 @@ func (a *audit) owns(key string, id, extents, size uint64) {
 
 func (a *audit) fileRow(key, rest, value string) {
 	tenant, path := SplitFileKey(rest)
-	if checkOwner(tenant) != nil || model.CheckPath(path) != nil {
+	if checkOwner(tenant) != nil || model.CheckStoredPath(path) != nil {
 		a.problem("row %q is not that of a file", key)
 	}
 	row := &messages.FileRow{}

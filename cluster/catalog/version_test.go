@@ -1,6 +1,7 @@
 package catalog_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -87,4 +88,22 @@ func TestApply_AnOlderProgramStopsAtWhatItDoesNotKnow(t *testing.T) {
 	require.NoError(t, err)
 	_, err = newer.Apply(3, raiseVersion(upgrade.Newest+1))
 	require.ErrorContains(t, err, "upgrade this node")
+}
+
+func TestVersion_LongPathsAreStoredFromVersionThreeOn(t *testing.T) {
+	r := emptyRig(t)
+	first := bootstrap()
+	first.GetBootstrap().ClusterVersion = 2
+	r.mustDo(first)
+	r.mustDo(register("n-1", nil))
+	r.session = r.mustDo(openSession("n-1", 1)).Id
+	longest := "/" + strings.Repeat("x", model.MaxStoredPathBytes-1)
+	put := func(path string) *messages.Command {
+		return r.inSession(putFile(&messages.PutFile{File: file(path, 0)}))
+	}
+	r.mustDo(put(longest[:model.MaxPathBytes]))
+	r.refuses(model.CodeInvalidArgument, put(longest[:model.MaxPathBytes+1]))
+	r.mustDo(raiseVersion(3))
+	r.mustDo(put(longest))
+	r.refuses(model.CodeInvalidArgument, put(longest+"x"))
 }

@@ -187,7 +187,7 @@ func (c *Catalog) moveVersioned(e entry, move *messages.MoveFile, source, target
 // changeVersion deletes, restores or labels one version of a file.
 func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messages.CommandResult {
 	tenant, path := change.GetTenant(), change.GetPath()
-	if refused := checkName(tenant, path); refused != nil {
+	if refused := c.checkName(tenant, path); refused != nil {
 		return refused
 	}
 	switch row := c.Version(tenant, path, change.VersionId); {

@@ -21,6 +21,16 @@ const (
 	MaxComposeParts        = 10_000 // files that one command makes a file of
 )
 
+// Paths of S3 objects may be longer than MaxPathBytes, which limits the paths that the HTTP API gives to files.
+const (
+	MaxS3KeyBytes = 1024
+	// MaxStoredPathBytes limits the path of any file: "/", a bucket's name, "/", a key, and ".s3-directory" if
+	// the key ends with "/".
+	MaxStoredPathBytes = 1 + 63 + 1 + MaxS3KeyBytes + 13
+	// LongPathsSince is the first cluster version whose catalog and volumes hold paths longer than MaxPathBytes.
+	LongPathsSince = 3
+)
+
 // MetaHidden begins the names in the metadata of a file that no client gives and no answer of the HTTP API shows: what
 // other protocols keep with it. No header can have such a name.
 const MetaHidden = "/"
@@ -41,13 +51,18 @@ const SystemTenant = "_tiercel"
 // CheckPath refuses what is not a canonical absolute file path: UTF-8, up to
 // MaxPathBytes, begins with "/", no empty, "." or ".." segment (so no trailing
 // slash), no control characters. The path is already percent-decoded, once.
-func CheckPath(path string) error {
+func CheckPath(path string) error { return checkPath(path, MaxPathBytes) }
+
+// CheckStoredPath is CheckPath for a file that S3 may have stored: it allows MaxStoredPathBytes.
+func CheckStoredPath(path string) error { return checkPath(path, MaxStoredPathBytes) }
+
+func checkPath(path string, most int) error {
 	const op = "check path"
 	switch {
 	case path == "" || path[0] != '/':
 		return Errorf(CodeInvalidArgument, op, "the path must start with %q", "/")
-	case len(path) > MaxPathBytes:
-		return Errorf(CodeInvalidArgument, op, "the path has %d bytes; at most %d are allowed", len(path), MaxPathBytes)
+	case len(path) > most:
+		return Errorf(CodeInvalidArgument, op, "the path has %d bytes; at most %d are allowed", len(path), most)
 	}
 	return checkSegments(op, path[1:], path)
 }
@@ -69,15 +84,20 @@ func JoinPath(prefix, path string) (string, error) {
 
 // CheckPrefix refuses what no path could begin with. An empty prefix is all
 // files; a prefix may end inside a segment or with a slash.
-func CheckPrefix(prefix string) error {
+func CheckPrefix(prefix string) error { return checkPrefix(prefix, MaxPathBytes) }
+
+// CheckStoredPrefix is CheckPrefix for a listing: it allows MaxStoredPathBytes.
+func CheckStoredPrefix(prefix string) error { return checkPrefix(prefix, MaxStoredPathBytes) }
+
+func checkPrefix(prefix string, most int) error {
 	const op = "check prefix"
 	switch {
 	case prefix == "" || prefix == "/":
 		return nil
 	case prefix[0] != '/':
 		return Errorf(CodeInvalidArgument, op, "the prefix must start with %q", "/")
-	case len(prefix) > MaxPathBytes:
-		return Errorf(CodeInvalidArgument, op, "the prefix has %d bytes; at most %d are allowed", len(prefix), MaxPathBytes)
+	case len(prefix) > most:
+		return Errorf(CodeInvalidArgument, op, "the prefix has %d bytes; at most %d are allowed", len(prefix), most)
 	}
 	body := strings.TrimSuffix(prefix[1:], "/")
 	// The last, unfinished segment may be "." or "..": files may begin so (".gitignore").

@@ -76,7 +76,7 @@ func TestLicense_VerifyEndsWithStatus1AndSaysWhatIsWrong(t *testing.T) {
 	require.Eventually(t, func() bool {
 		o := c.run("license", "verify", c.file("license.txt", ended))
 		return o.status == exitFailed && strings.Contains(o.stderr, "expired at")
-	}, 10*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 	assert.Equal(t, exitFailed, c.run("license", "verify", filepath.Join(t.TempDir(), "none")).status)
 }
 

@@ -72,7 +72,7 @@ type lister struct {
 // choose finds what path means and returns its entries.
 func (l *lister) choose(c *command, path string, recursive bool) (iter.Seq2[tiercel.Entry, error], error) {
 	prefix, starred := strings.CutSuffix(path, "*")
-	if err := model.CheckPrefix(prefix); err != nil || prefix == "" {
+	if err := model.CheckStoredPrefix(prefix); err != nil || prefix == "" {
 		return nil, fmt.Errorf("%w: %q is no path: it must start with / and have no empty, . or .. part", transfer.ErrUsage, path)
 	}
 	delimiter := "/"

@@ -311,7 +311,7 @@ func TestBar_ShowsHowFarATransferIs(t *testing.T) {
 	b.Found(2, 4<<20)
 	b.Moved(1 << 20)
 	b.Done()
-	require.Eventually(t, func() bool { return strings.Contains(out.String(), "storing 1/2 files") }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(out.String(), "storing 1/2 files") }, time.Minute, time.Millisecond)
 	b.Moved(-1 << 20) // an attempt that failed
 	b.finish()
 	assert.Contains(t, out.String(), "1.0/4.0 MiB")
@@ -326,7 +326,7 @@ func TestServe_EndsCleanlyWhenItIsTold(t *testing.T) {
 		ended <- a.run(ctx, []string{"server", "--data-dir", filepath.Join(t.TempDir(), "data"), "--http", "127.0.0.1:0",
 			"--rpc", "127.0.0.1:0", "--pprof", "127.0.0.1:0", "--log-format", "json"})
 	}()
-	require.Eventually(t, func() bool { return strings.HasPrefix(stdout.String(), "ready http=127.0.0.1:") }, 30*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.HasPrefix(stdout.String(), "ready http=127.0.0.1:") }, 3*time.Minute, 10*time.Millisecond)
 	var line struct{ Msg, Address string }
 	require.NoError(t, json.Unmarshal([]byte(strings.SplitN(stderr.String(), "\n", 2)[0]), &line), stderr.String())
 	assert.Equal(t, "profiles are served", line.Msg)

@@ -190,7 +190,7 @@ becomes current. So deleting the newest line "deleted" of 'tiercel versioning ls
 		Args:    wantArgs(2, 2, "PATH and VERSION"),
 	}, func(c *command, conn *tiercel.Client, r *remote, args []string) error {
 		version, err := strconv.ParseUint(args[1], 10, 63)
-		if err != nil || model.CheckPath(args[0]) != nil {
+		if err != nil || model.CheckStoredPath(args[0]) != nil {
 			return &usageError{err: errors.New("give the path of a file and a number, as 'tiercel versioning ls' shows them")}
 		}
 		if err := conn.DeleteVersion(c.Context(), args[0], version); err != nil {

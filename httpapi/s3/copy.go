@@ -101,8 +101,8 @@ func (c *caller) source(ctx context.Context, header string, owner *string, condi
 	if err := c.need(ctx, bucket); err != nil {
 		return "", nil, err
 	}
-	if path, err = pathOf(bucket, key); err != nil {
-		return "", nil, s3err.GetAPIError(s3err.ErrNoSuchKey)
+	if path, err = pathToRead(bucket, key); err != nil {
+		return "", nil, err
 	}
 	if row, err = c.statVersion(ctx, path, version); err != nil {
 		return "", nil, versionError(ctx, err, key, version)

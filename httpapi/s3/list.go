@@ -50,7 +50,7 @@ func (f *files) list(ctx context.Context, l listing) (*page, error) {
 		return nil, model.Errorf(model.CodeInvalidArgument, "list", "the marker or the delimiter is not valid UTF-8")
 	}
 	bucket, root, p := l.bucket, "/"+l.bucket+"/", &page{}
-	if possible := model.CheckPrefix(root+l.prefix) == nil; l.most <= 0 || !possible {
+	if possible := model.CheckStoredPrefix(root+l.prefix) == nil; l.most <= 0 || !possible {
 		return p, nil // nothing begins so
 	}
 	req := &messages.List{

@@ -27,10 +27,25 @@ const directoryFile = ".s3-directory"
 // pathOf returns the path of an object.
 func pathOf(bucket, key string) (string, error) {
 	path := "/" + bucket + "/" + key
-	if strings.HasSuffix(path, "/") {
+	switch {
+	case len(key) > model.MaxS3KeyBytes:
+		return "", s3err.GetKeyTooLongErr(int64(len(key)), model.MaxS3KeyBytes)
+	case strings.HasSuffix(path, "/"+directoryFile):
+		return "", model.Errorf(model.CodeInvalidArgument, "check key",
+			"the name %q is reserved: it stores the key that ends with the %q before it", directoryFile, "/")
+	case strings.HasSuffix(path, "/"):
 		path += directoryFile
 	}
-	return path, model.CheckPath(path)
+	return path, model.CheckStoredPath(path)
+}
+
+// pathToRead is pathOf for an object that must exist. A key that S3 allows and no path can have is not found.
+func pathToRead(bucket, key string) (string, error) {
+	path, err := pathOf(bucket, key)
+	if model.CodeOf(err) == model.CodeInvalidArgument {
+		return "", s3err.GetAPIError(s3err.ErrNoSuchKey)
+	}
+	return path, err
 }
 
 // keyOf returns the key of a file of a bucket.
@@ -53,9 +68,9 @@ func (f *files) object(ctx context.Context, bucket, key, version string, needs m
 	if err != nil {
 		return nil, "", nil, err
 	}
-	path, err := pathOf(bucket, key)
+	path, err := pathToRead(bucket, key)
 	if err != nil {
-		return nil, "", nil, s3err.GetAPIError(s3err.ErrNoSuchKey) // no such path can be
+		return nil, "", nil, err
 	}
 	row, err := c.statVersion(ctx, path, version)
 	return c, path, row, versionError(ctx, err, key, version)

@@ -42,7 +42,7 @@ const (
 	recordBlock = 64 << 10
 
 	maxRecordBlocks = (model.MaxExtentBytes + recordBlock - 1) / recordBlock
-	maxHeaderBytes  = recordFixedBytes + model.MaxTenantBytes + model.MaxPathBytes + 4*maxRecordBlocks
+	maxHeaderBytes  = recordFixedBytes + model.MaxTenantBytes + model.MaxStoredPathBytes + 4*maxRecordBlocks
 
 	// MaxRecordBytes bounds a whole record.
 	MaxRecordBytes = maxHeaderBytes + model.MaxExtentBytes
@@ -126,8 +126,9 @@ func checkRecord(r *Record) error {
 	switch {
 	case len(r.Tenant) > model.MaxTenantBytes:
 		return model.Errorf(model.CodeInvalidArgument, op, "the tenant has %d bytes; at most %d are allowed", len(r.Tenant), model.MaxTenantBytes)
-	case len(r.Path) > model.MaxPathBytes:
-		return model.Errorf(model.CodeInvalidArgument, op, "the path has %d bytes; at most %d are allowed", len(r.Path), model.MaxPathBytes)
+	case len(r.Path) > model.MaxStoredPathBytes:
+		return model.Errorf(model.CodeInvalidArgument, op, "the path has %d bytes; at most %d are allowed",
+			len(r.Path), model.MaxStoredPathBytes)
 	case len(r.Body) > model.MaxExtentBytes:
 		return model.Errorf(model.CodeInvalidArgument, op, "the body has %d bytes; a record takes at most %d", len(r.Body), model.MaxExtentBytes)
 	}
@@ -199,7 +200,7 @@ func decodeFixed(p []byte) (recordHeader, error) {
 		return recordHeader{}, errRecordMagic
 	case p[4] != recordVersion:
 		return recordHeader{}, errRecordVersion
-	case h.tenantBytes > model.MaxTenantBytes, h.pathBytes > model.MaxPathBytes, body > model.MaxExtentBytes:
+	case h.tenantBytes > model.MaxTenantBytes, h.pathBytes > model.MaxStoredPathBytes, body > model.MaxExtentBytes:
 		return recordHeader{}, errRecordLimits
 	}
 	h.bodyBytes = int(body)

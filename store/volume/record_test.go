@@ -59,7 +59,7 @@ func TestRecord_EveryFlippedBitIsNoticed(t *testing.T) {
 func TestRecord_RefusesWhatIsBeyondItsLimits(t *testing.T) {
 	for name, r := range map[string]Record{
 		"tenant": {Tenant: strings.Repeat("a", model.MaxTenantBytes+1)},
-		"path":   {Path: strings.Repeat("a", model.MaxPathBytes+1)},
+		"path":   {Path: strings.Repeat("a", model.MaxStoredPathBytes+1)},
 		"body":   {Body: make([]byte, model.MaxExtentBytes+1)},
 	} {
 		storetest.AssertCode(t, model.CodeInvalidArgument, checkRecord(&r), name)

@@ -93,7 +93,8 @@ func TestWorld_ThousandsOfWorldsLeaveNothingBehind(t *testing.T) {
 	}
 	goruntime.GC()
 	goruntime.ReadMemStats(&after)
-	assert.Equal(t, goroutines, goruntime.NumGoroutine(), "a world has no goroutines")
+	// The goroutine of the test before may still have been there at the start.
+	assert.LessOrEqual(t, goruntime.NumGoroutine(), goroutines, "a world has no goroutines")
 	assert.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(16<<20), "worlds are garbage once dropped")
 }
 

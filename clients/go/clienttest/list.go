@@ -15,7 +15,7 @@ import (
 func (s *Server) list(w http.ResponseWriter, r *http.Request, tenant string) {
 	q := r.URL.Query()
 	prefix, delimiter := q.Get("prefix"), q.Get("delimiter")
-	if err := model.CheckPrefix(prefix); err != nil {
+	if err := model.CheckStoredPrefix(prefix); err != nil {
 		fail(w, 400, "invalid_argument", err.Error())
 		return
 	}

@@ -30,7 +30,7 @@ type GetOptions struct {
 // error is ErrUsage, or that there is nothing at source or it cannot be
 // looked up, or that dst cannot be made; the rest is in the summary.
 func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOptions) (Summary, error) {
-	if err := checkRemote(source); err != nil {
+	if err := checkRemote(source, model.CheckStoredPath); err != nil {
 		return Summary{}, err
 	}
 	if dst == "" {

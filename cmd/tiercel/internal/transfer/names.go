@@ -41,11 +41,11 @@ func remoteTarget(source, dst string) string {
 }
 
 // checkRemote refuses a target that is no path, with or without a final slash.
-func checkRemote(dst string) error {
+func checkRemote(dst string, check func(string) error) error {
 	if dst == "/" {
 		return nil
 	}
-	if err := model.CheckPath(strings.TrimSuffix(dst, "/")); err != nil {
+	if err := check(strings.TrimSuffix(dst, "/")); err != nil {
 		var e *model.Error
 		if errors.As(err, &e) {
 			return usagef("%q: %s", dst, e.Message)
@@ -57,7 +57,7 @@ func checkRemote(dst string) error {
 
 // checkSources refuses a list of sources that do not fit the target.
 func checkSources(sources []string, dst string) error {
-	if err := checkRemote(dst); err != nil {
+	if err := checkRemote(dst, model.CheckPath); err != nil {
 		return err
 	}
 	seen := map[string]string{}
@@ -86,7 +86,7 @@ func checkSources(sources []string, dst string) error {
 // stands for prefix (which ends in "/"). It refuses whatever could lead
 // elsewhere: the server's word is not trusted for that.
 func localName(prefix, remote string) (string, error) {
-	if err := model.CheckPath(remote); err != nil {
+	if err := model.CheckStoredPath(remote); err != nil {
 		return "", fmt.Errorf("the server lists a path that is none: %w", err)
 	}
 	rel, ok := strings.CutPrefix(remote, prefix)

@@ -23,7 +23,7 @@ type RemoveOptions struct {
 // Remove deletes paths. The error is ErrUsage.
 func Remove(ctx context.Context, c *tiercel.Client, paths []string, o RemoveOptions) (Summary, error) {
 	for _, p := range paths {
-		if err := checkRemote(p); err != nil {
+		if err := checkRemote(p, model.CheckStoredPath); err != nil {
 			return Summary{}, err
 		}
 		switch {
@@ -105,7 +105,7 @@ type RelocateOptions struct {
 // Relocate moves or copies on the server, by the same rule of names as Put and
 // Get. Recursively each file is one step of its own. The error is ErrUsage.
 func Relocate(ctx context.Context, c *tiercel.Client, from, to string, o RelocateOptions) (Summary, error) {
-	if err := errors.Join(checkRemote(from), checkRemote(to)); err != nil {
+	if err := errors.Join(checkRemote(from, model.CheckStoredPath), checkRemote(to, model.CheckPath)); err != nil {
 		return Summary{}, err
 	}
 	if strings.HasSuffix(from, "/") && !o.Recursive {

@@ -51,7 +51,7 @@ func versionsOfFile(ctx context.Context, c *tiercel.Client, path string, at api.
 // Versions yields the versions of the file at a path, and then of the files below it. See tiercel.Client.Versions.
 func Versions(ctx context.Context, c *tiercel.Client, path string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
 	return func(yield func(api.FileVersion, error) bool) {
-		if err := checkRemote(path); err != nil {
+		if err := checkRemote(path, model.CheckStoredPath); err != nil {
 			yield(api.FileVersion{}, err)
 			return
 		}

@@ -1,0 +1,81 @@
+package simtest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/recovery"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// longPath returns one of the longest paths that a file can have.
+func longPath(i int) string {
+	return fmt.Sprintf("/models/%0*d", model.MaxStoredPathBytes-len("/models/"), i)
+}
+
+func TestStory_NoVolumeGetsALongPathBeforeAllNodesAreUpgraded(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 2400, Nodes: 1, Still: true, NoArchive: true, Upgrade: true})
+	p.story.world.Run(5 * time.Second)
+	before := p.host.data.Volumes.Bytes()
+	refused := p.put(longPath(0), "early", nil).Error
+	require.Equal(t, before, p.host.data.Volumes.Bytes(), "a record was written")
+	assert.Contains(t, refused.GetMessage(), "cluster version 3")
+
+	p.host.restartAs(false)
+	p.story.world.Run(20 * time.Second)
+	require.Nil(t, p.put(longPath(0), "late", nil).Error)
+	p.checkKept(map[string]string{longPath(0): "late"})
+}
+
+func TestStory_LongPathsSurviveCompactionAndRecovery(t *testing.T) {
+	p := newProbe(t, 2401)
+	p.sendLarge(longPath(0), "kept", model.TierCritical)
+	p.answered(1)
+	row, _ := p.host.catalog.Stat(clientTenant, longPath(0))
+	first, kept := row.Extents[0].Volume, map[string]string{longPath(0): "kept"}
+	for range 4 { // until every open volume has been full
+		p.fill(40, model.TierCritical, kept)
+		p.story.world.Run(2 * time.Second)
+	}
+	require.True(t, p.story.world.RunUntil(func() bool { return p.volumes()[first] == nil && p.compacted() }, time.Minute))
+	p.checkKept(kept)
+
+	p.journaled()
+	require.Nil(t, p.put(longPath(1), "not in the archive", nil).Error)
+	p.story.loseTheLog(t, false)
+	report, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+	require.NoError(t, err)
+	assert.Empty(t, report.NotFound)
+	path := longPath(1) // unless the archive has missed it
+	for _, f := range report.Found {
+		if f.Original == path {
+			path = f.Path
+		}
+	}
+	kept[path] = "not in the archive"
+	p.comeBack(p.host)
+	p.checkKept(kept)
+}
+
+// Together the paths are larger than a message between nodes may be.
+func TestStory_ManyLongPathsAreStoredThroughAnotherNodeThanTheMaster(t *testing.T) {
+	p := grown(t, 2402, "ssd", "ssd")
+	p.present(2)
+	p.host = p.story.other(p.story.master())
+	p = p.inside()
+	batch := &messages.PutBatch{Header: p.header()}
+	for i := range model.MaxBatchGroupItems {
+		file := &messages.FileAttributes{Tenant: clientTenant, Path: longPath(i)}
+		batch.Items = append(batch.Items, &messages.Put{File: file})
+	}
+	reply := ask[*messages.PutBatchReply](p, gatewayPath, batch)
+	require.Len(t, reply.Items, len(batch.Items), "%v", reply.Error)
+	for _, item := range reply.Items {
+		require.Nil(t, item.Error)
+	}
+}
