@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
@@ -52,11 +51,7 @@ func TestExpire_RemovesOldVersionsByTheirOwnRuleAndNeverEarly(t *testing.T) {
 func TestExpire_DoesBoundedWorkAndContinues(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(versioning("/", enabled, 1))
-	for i := range 1502 {
-		r.index++
-		_, err := r.c.Apply(r.index, r.put(fmt.Sprint("/", i%2), 1))
-		require.NoError(t, err)
-	}
+	r.load(1502, func(i int) *messages.Command { return r.put(fmt.Sprint("/", i%2), 1) })
 	for range 8 {
 		assert.LessOrEqual(t, r.mustDo(expire(time.Second)).Id, uint64(1000))
 	}
@@ -80,4 +75,45 @@ func TestExpire_AbortsIdleUploadsAndFreesPartsWithoutAnUpload(t *testing.T) {
 	r.pass(10 * time.Minute)
 	assert.Equal(t, []string{"/.s3/buckets/b=1", "/file=1"}, r.versions())
 	assert.Zero(t, r.c.ExpireAfter(), "an idle cluster logs nothing")
+}
+
+func TestExpire_WithoutALimitKeepsUploadsButFreesPartsWithoutAnUpload(t *testing.T) {
+	r := versionedRig(t) // its rule does not apply to uploads
+	s := settings.Defaults()
+	s.UploadExpirySeconds = 0
+	r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}})
+	for _, path := range []string{"uploads/u", "parts/u/1", "parts/u/1", "parts/ended/1"} {
+		r.mustDo(r.put(model.RecordsDir+path, 1))
+	}
+	r.pass(15 * time.Minute)
+	assert.Equal(t, []string{"/.s3/parts/u/1=1", "/.s3/uploads/u=1"}, r.versions())
+}
+
+func TestExpire_GetsPastVersionsThatStay(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(versioning("/always/", enabled))
+	r.mustDo(versioning("/long/", enabled, 3600))
+	r.mustDo(versioning("/short/", enabled, 3600))
+	r.mustDo(versioning("/short/", enabled, 1))
+	assert.Equal(t, time.Second, r.c.ExpireAfter(), "a shorter limit applies at once")
+	r.mustDo(r.put("/always/a"))
+	r.mustDo(r.put("/always/a"))
+	id := r.mustDo(r.put("/short/a")).Version
+	r.mustDo(r.put("/short/a"))
+	r.load(1100, func(int) *messages.Command { return r.put("/long/a") })
+	r.pass(6 * time.Second)
+	assert.Nil(t, r.c.Version("default", "/short/a", id), "the round never reaches this version")
+}
+
+// The marker ages from an earlier time than the version below it, because the steps of the clock have become shorter.
+func TestExpire_KeepsADeleteMarkerWhileItHidesAVersion(t *testing.T) {
+	r := versionedRig(t)
+	r.mustDo(r.put("/a", 1))
+	r.mustDo(r.put("/a", 2))
+	r.mustDo(versioning("/", enabled, 1))
+	r.mustDo(deleteFile("/a", nil))
+	r.pass(10 * time.Second)
+	assert.Equal(t, []string{"/a=deleted", "/a=1"}, r.versions())
+	r.pass(time.Minute)
+	assert.Empty(t, r.versions())
 }

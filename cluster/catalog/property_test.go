@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -23,9 +24,16 @@ type story struct {
 	// sent holds earlier commands, to be sent again.
 	sent []*messages.Command
 	next map[uint64]uint64 // sequence by session
+	// versioned adds the commands of versioning and expiry, and the paths that they treat differently.
+	versioned bool
 }
 
-func (s *story) path() string { return fmt.Sprintf("/%c", 'a'+rune(s.rng.IntN(6))) }
+func (s *story) path() string {
+	if s.versioned {
+		return []string{"/a", "/b", "/d/a", "/d/b", "/d/e/a", model.UploadsDir + "u", model.PartsDir + "u/1"}[s.some(7)]
+	}
+	return fmt.Sprintf("/%c", 'a'+rune(s.rng.IntN(6)))
+}
 
 func (s *story) some(n int) uint64 { return uint64(s.rng.IntN(n)) }
 
@@ -88,6 +96,8 @@ func (s *story) conditions(path string) *messages.Conditions {
 	case 2:
 		row, _ := s.r.c.Stat("default", path)
 		return &messages.Conditions{Versions: []uint64{row.GetVersion()}}
+	case 3:
+		return &messages.Conditions{SameContent: s.versioned, MarkMissing: s.versioned}
 	}
 	return nil
 }
@@ -112,6 +122,33 @@ func (s *story) command() *messages.Command {
 }
 
 func (s *story) kind() *messages.Command {
+	if s.versioned && s.some(3) == 0 {
+		return s.versionKind()
+	}
+	return s.plainKind()
+}
+
+// versionKind returns a SetVersioning, an Expire or a ChangeVersion.
+func (s *story) versionKind() *messages.Command {
+	switch s.some(4) {
+	case 0:
+		state := []messages.VersioningState{off, enabled, enabled, suspended}[s.some(4)]
+		return versioning([]string{"/", "/", "/d/", "/d/e/", "/d"}[s.some(5)], state, s.some(6))
+	case 1:
+		return expire(time.Duration(s.some(60)) * time.Second)
+	}
+	path, id := s.path(), []uint64{0, model.NullVersion, s.some(100)}[s.some(3)]
+	all := s.r.c.Page(&messages.List{Tenant: "default", Of: messages.List_VERSIONS}).Files
+	if len(all) > 0 && s.some(4) > 0 {
+		f := all[s.some(len(all))]
+		path, id = f.Path, f.Row.VersionID()
+	}
+	cmd := setMeta(path, id, "/tags", []string{"", "a=b"}[s.some(2)])
+	cmd.GetChangeVersion().Action = messages.ChangeVersion_Action(s.some(4))
+	return cmd
+}
+
+func (s *story) plainKind() *messages.Command {
 	switch n := s.rng.IntN(120); {
 	case n >= 119:
 		return noteTime(int64(s.some(3000)))
@@ -252,7 +289,8 @@ func (s *story) move() *messages.Command {
 			continue
 		}
 		for _, n := range found {
-			if n.Path == first.Path && n.Tenant == first.Tenant && n.Upload == first.Upload && len(move.Moves) < catalog.MaxMovesPerCommand {
+			same := n.Path == first.Path && n.Tenant == first.Tenant && n.Version == first.Version
+			if same && n.Upload == first.Upload && len(move.Moves) < catalog.MaxMovesPerCommand {
 				move.Moves = append(move.Moves, moved(n.Position, n.Extent, s.r.extent(v.Id, n.Extent.BodyBytes)))
 			}
 		}
@@ -276,9 +314,9 @@ func (s *story) inSession(cmd *messages.Command) *messages.Command {
 // catalogs: one entry at a time with every check, and in batches of any size.
 func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 	codes := map[string]int{}
-	for seed := range uint64(12) {
+	for seed := range uint64(20) {
 		r := emptyRig(t)
-		s := &story{rng: rand.New(rand.NewPCG(seed, 7)), r: r, next: map[uint64]uint64{}}
+		s := &story{rng: rand.New(rand.NewPCG(seed, 7)), r: r, next: map[uint64]uint64{}, versioned: seed >= 12}
 		const limit = 2000
 		follower := newMemIndex()
 		for _, ix := range []*memIndex{r.ix, follower} {
@@ -295,6 +333,9 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 			wire := encode(t, cmd)
 			res := r.do(cmd)
 			codes[res.Code+" "+fmt.Sprintf("%T", cmd.Kind)]++
+			if cmd.GetExpire() != nil {
+				codes["a row expired"] += int(res.Id)
+			}
 			require.Equal(t, wire, encode(t, cmd), "apply does not change its command")
 			for _, name := range r.c.Limited() {
 				row, _ := r.c.Tenant(name)
@@ -330,6 +371,8 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 		"invalid_argument *messages.Command_SetQuota", "invalid_argument *messages.Command_RemoveQuota", "volume_sealed *messages.Command_PutFile",
 		"precondition_failed *messages.Command_PutFile", "conflict *messages.Command_PutFile",
 		"outcome_unknown *messages.Command_PutFile", "conflict *messages.Command_MoveFile",
+		" *messages.Command_SetVersioning", "conflict *messages.Command_SetVersioning", "a row expired",
+		" *messages.Command_ChangeVersion", "not_found *messages.Command_ChangeVersion",
 	} {
 		assert.NotZero(t, codes[want], "%q never happened", want)
 	}
