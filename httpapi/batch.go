@@ -313,6 +313,9 @@ func (r *batchRequest) item(path string, tier model.Tier, size int64, content io
 	if err != nil {
 		return &model.BatchItem{Path: clip(path), Err: err}
 	}
+	if err := checkWritable(joined); err != nil {
+		return &model.BatchItem{Path: joined, Err: err}
+	}
 	if tier == model.TierUnset {
 		tier = r.tier
 	}

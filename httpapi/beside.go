@@ -8,22 +8,40 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
 )
+
+// Refusal writes an error in the form of another protocol.
+type Refusal func(*fasthttp.Response, error)
 
 // ServeBeside accepts connections on ln for another protocol, as Serve does for ours, with the same limits on
 // connections, requests and slow clients, and with the same TLS. handler answers every request; name is its route in
-// the metrics. refusal is the answer to a request beyond MaxRequests.
-func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.RequestHandler, refusal func(*fasthttp.Response)) error {
-	own := newListener(ln, &s.cfg, s.met, s.refusedConnection)
+// the metrics. refusal answers requests that are malformed or beyond a limit.
+func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.RequestHandler, refusal Refusal) error {
+	own := newListener(ln, &s.cfg, s.met, func() []byte {
+		var response fasthttp.Response
+		refusal(&response, model.Errorf(model.CodeOverloaded, "accept", "too many connections are open; try again later"))
+		response.SetConnectionClose()
+		return []byte(response.String())
+	})
+	metrics := s.met.route(name, "any")
 	front := net.Listener(own)
 	if s.cfg.TLS != nil {
 		front = &secretListener{own, s}
 	}
 	server := &fasthttp.Server{
-		Name: s.http.Name, Handler: s.beside(name, handler, refusal), HeaderReceived: s.headerReceived, Logger: s.http.Logger,
+		Name: s.http.Name, Handler: s.beside(metrics, handler, refusal),
+		HeaderReceived: s.headerReceived, Logger: s.http.Logger,
 		StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true,
 		ReadBufferSize: s.http.ReadBufferSize, WriteBufferSize: s.http.WriteBufferSize, ReadTimeout: s.http.ReadTimeout, IdleTimeout: s.http.IdleTimeout,
 		MaxRequestsPerConn: s.http.MaxRequestsPerConn, Concurrency: s.http.Concurrency, NoDefaultContentType: true, CloseOnShutdown: true, SecureErrorLogMessage: true,
+		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
+			if e := unreadable(ctx, err); e != nil {
+				refusal(&ctx.Response, e)
+				metrics.observe(ctx.Response.StatusCode(), 0)
+			}
+		},
 	}
 	s.mu.Lock()
 	if s.stopped {
@@ -42,24 +60,36 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 const framingUnknown = 1 << 50
 
 // beside counts requests of another protocol and gives their bodies our patience.
-func (s *Server) beside(name string, handler fasthttp.RequestHandler, refusal func(*fasthttp.Response)) fasthttp.RequestHandler {
-	metrics := s.met.route(name, "any")
+func (s *Server) beside(metrics *routeMetrics, handler fasthttp.RequestHandler, refusal Refusal) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) {
 		start := time.Now()
 		defer func() { metrics.observe(ctx.Response.StatusCode(), time.Since(start)) }()
+		if c := connOf(ctx.Conn()); c != nil {
+			announced := ctx.Request.Header.ContentLength() // -1: chunked
+			c.beginResponse()
+			c.beginBody()
+			c.taken = framingUnknown
+			defer func() {
+				c.endBody()
+				// An error must arrive although the client may still be sending its body.
+				unread := ctx.Response.StatusCode() >= fasthttp.StatusBadRequest && (announced > 0 || announced == -1)
+				c.linger.Store(unread)
+				if unread && announced == -1 {
+					ctx.SetConnectionClose()
+				}
+			}()
+		}
 		defer s.inFlight.Add(-1)
 		if s.inFlight.Add(1) > int64(s.cfg.MaxRequests) {
-			refusal(&ctx.Response)
+			refusal(&ctx.Response, model.Errorf(model.CodeOverloaded, "admit request", "too many requests are under way"))
 			ctx.SetConnectionClose()
 			return
 		}
-		if c := connOf(ctx.Conn()); c != nil {
-			c.beginResponse()
-			c.linger.Store(false)
-			c.beginBody()
-			c.taken = framingUnknown
-			defer c.endBody()
-		}
 		handler(ctx)
 	}
+}
+
+// CountRefusal counts a request of another protocol that was refused as unauthenticated or permission_denied.
+func (s *Server) CountRefusal(reason model.Code) {
+	s.met.refusedRequests.WithLabelValues(string(reason)).Inc()
 }

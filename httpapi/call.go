@@ -200,6 +200,11 @@ func (c *call) filePath(check func(string) error) (tenant, path string, err erro
 		return "", "", err
 	}
 	c.longPath = len(path) > model.MaxPathBytes
+	if !c.ctx.IsGet() && !c.ctx.IsHead() {
+		if err := checkWritable(path); err != nil {
+			return "", "", err
+		}
+	}
 	tenant, err = readTenant(c.h.tenant)
 	return tenant, path, err
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
+// DefaultMaxConnections is the default of Config.MaxConnections.
+const DefaultMaxConnections = 4096
+
 // Config holds the limits of the HTTP edge. A field that is zero or negative
 // has the default written beside it.
 type Config struct {
@@ -32,7 +35,8 @@ type Config struct {
 	// read buffer of each connection. Default 24 KiB: metadata and a path at
 	// their limits fit.
 	MaxHeaderBytes int
-	// MaxConnections bounds open connections. Default 4,096.
+	// MaxConnections bounds the open connections of each listener. A quarter as many, from 8 to 256, may be open
+	// beyond that while they are being refused. Default 4,096.
 	MaxConnections int
 	// MaxConnectionsPerIP bounds those of one address (IPv6: one /64). Default 1,024.
 	MaxConnectionsPerIP int
@@ -86,7 +90,7 @@ func (c Config) withDefaults() Config {
 		c.Registry = prometheus.NewRegistry()
 	}
 	orInt(&c.MaxHeaderBytes, 24<<10)
-	orInt(&c.MaxConnections, 4096)
+	orInt(&c.MaxConnections, DefaultMaxConnections)
 	orInt(&c.MaxConnectionsPerIP, 1024)
 	orInt(&c.MaxRequests, 2048)
 	orInt(&c.MaxRequestsPerConnection, 1_000_000)

@@ -28,12 +28,12 @@ func (c *call) listFiles() error {
 func (c *call) listPage(req *messages.List) (*messages.ListReply, error) {
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	reply, err := c.s.gw.List(ctx, req)
+	reply, err := listVisible(ctx, c.s.gw, req)
 	if err != nil {
 		return nil, err
 	}
 	c.sayConsistency(reply.Unchecked)
-	return reply, reply.GetError().Err("list")
+	return reply, nil
 }
 
 // readList returns the request for the page of files that the query asks for.

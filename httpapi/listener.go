@@ -37,7 +37,7 @@ type ipKey struct{ addr netip.Addr }
 func newListener(ln net.Listener, limits *Config, met *metrics, refuse func() []byte) *listener {
 	return &listener{
 		Listener: ln, limits: limits, met: met, refuse: refuse,
-		refusing: make(chan struct{}, 256), done: make(chan struct{}),
+		refusing: make(chan struct{}, min(max(limits.MaxConnections/4, 8), 256)), done: make(chan struct{}),
 		open: make(map[*conn]struct{}), sources: make(map[ipKey]int),
 	}
 }

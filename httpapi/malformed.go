@@ -13,13 +13,8 @@ import (
 // malformedRequest answers what could not be read as a request. The server
 // closes the connection after it.
 func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
-	e, own := protocolError(err), connOf(ctx.Conn())
-	switch {
-	case own == nil:
-	case e.Code != model.CodeDeadlineExceeded:
-		own.linger.Store(true)
-	case neverAsked(ctx.Conn()):
-		_ = own.Close() // before the server below writes an answer
+	e := unreadable(ctx, err)
+	if e == nil {
 		return
 	}
 	id := s.appendRequestID(nil)
@@ -27,6 +22,20 @@ func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
 	ctx.Response.Header.SetCanonical(headerRequestID, id)
 	writeError(&ctx.Response, e, appendError(nil, e, id))
 	s.malformed.observe(ctx.Response.StatusCode(), 0)
+}
+
+// unreadable returns the answer to a request that could not be read, or nil if it has closed the connection instead.
+func unreadable(ctx *fasthttp.RequestCtx, err error) *model.Error {
+	e, own := protocolError(err), connOf(ctx.Conn())
+	switch {
+	case own == nil:
+	case e.Code != model.CodeDeadlineExceeded:
+		own.linger.Store(true)
+	case neverAsked(ctx.Conn()):
+		_ = own.Close() // before the server below writes an answer
+		return nil
+	}
+	return e
 }
 
 // neverAsked reports whether a connection ends before the first byte of a request. Clients open

@@ -61,6 +61,9 @@ func (c *call) readRelocation() (r relocation, err error) {
 	if r.to, err = obj.path("to", model.CheckPath); err != nil {
 		return r, err
 	}
+	if err := checkWritable(r.from, r.to); err != nil {
+		return r, err
+	}
 	r.overwrite, err = obj.flag("overwrite")
 	return r, err
 }
@@ -112,6 +115,9 @@ func (c *call) copyFile() error {
 // that is still to be done when the time ran out: ask again.
 func (c *call) retierFiles() error {
 	req, err := c.readRetier()
+	if err == nil {
+		err = checkWritable(req.Path, req.Prefix)
+	}
 	if err != nil {
 		return err
 	}

@@ -79,6 +79,9 @@ func (c *call) restoreVersion() (err error) {
 	if change.Path, err = obj.text("path"); err != nil { // the gateway checks it
 		return err
 	}
+	if err := checkWritable(change.Path); err != nil {
+		return err
+	}
 	if change.VersionId, err = obj.count("version"); err != nil || change.VersionId == 0 {
 		return badJSON("the field \"version\" must be a number that GET /versions lists")
 	}

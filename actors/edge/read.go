@@ -250,6 +250,9 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 }
 
 func (c *Client) retierOne(ctx context.Context, req *model.RetierRequest, path string, row *messages.FileRow, out *model.RetierResult) error {
+	if model.InRecordsDir(path) {
+		return nil // the parts of an upload must stay in the tier of their object
+	}
 	if model.Tier(row.Tier) == req.Tier {
 		out.Unchanged++
 		return nil

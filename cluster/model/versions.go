@@ -1,6 +1,9 @@
 package model
 
-import "math"
+import (
+	"math"
+	"strings"
+)
 
 // NullVersion is the version id that asks for the version of a path that was written without versioning.
 const NullVersion = math.MaxUint64
@@ -21,3 +24,6 @@ const (
 	// PartsDir has a directory with the parts of each upload, named by the upload's id.
 	PartsDir = RecordsDir + "parts/"
 )
+
+// InRecordsDir reports whether a path or a prefix lies in RecordsDir.
+func InRecordsDir(path string) bool { return strings.HasPrefix(path, RecordsDir) }

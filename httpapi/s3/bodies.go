@@ -1,59 +1,45 @@
 package s3
 
 import (
-	"net/url"
-	"strings"
+	"sync/atomic"
 
-	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/s3err"
 )
 
-// maxRequestBytes bounds each body that is not the content of an object. The library holds such a body in memory, in
-// some cases before it has checked the signature. The longest one completes an upload of 10,000 parts.
-const maxRequestBytes = 4 << 20
+const (
+	// maxRequestBytes bounds each body that is not the content of an object. The library holds such a body in memory.
+	// The longest one completes an upload of 10,000 parts.
+	maxRequestBytes = 4 << 20
+	// maxFormsBytes bounds all HTML forms under way. The signature of a form is in its body, so anybody can make the
+	// library read one.
+	maxFormsBytes = 64 << 20
+)
 
-// bounded refuses bodies that are too large to be held in memory, and those of unknown size.
-func bounded(domain string, next fasthttp.RequestHandler) fasthttp.RequestHandler {
-	return func(ctx *fasthttp.RequestCtx) {
-		size := ctx.Request.Header.ContentLength()
-		switch {
-		case size >= -1 && hasContent(&ctx.Request, domain):
-			next(ctx)
-		case size == -1:
-			refuse(&ctx.Response, s3err.ErrMissingContentLength)
-			ctx.SetConnectionClose()
-		case size > maxRequestBytes:
-			refuse(&ctx.Response, s3err.ErrEntityTooLarge)
-			ctx.SetConnectionClose()
-		default:
-			next(ctx)
-		}
+// checkBody refuses a body that would be held in memory, if it is too large or of unknown size.
+func (r *request) checkBody() error {
+	switch size := r.http.Request.Header.ContentLength(); {
+	case r.putsContent() && r.header("X-Amz-Copy-Source") == "":
+		return nil
+	case size == -1:
+		return s3err.GetAPIError(s3err.ErrMissingContentLength)
+	case size > maxRequestBytes:
+		return s3err.GetAPIError(s3err.ErrEntityTooLarge)
 	}
+	return nil
 }
 
-// xmlArguments are the queries with which a PUT of an object has XML as its body.
-var xmlArguments = []string{"tagging", "retention", "legal-hold", "acl"}
+// formMemory counts the declared bytes of the forms under way.
+type formMemory struct{ bytes atomic.Int64 }
 
-// hasContent reports whether the body of a request is the content of an object or of a part.
-func hasContent(request *fasthttp.Request, domain string) bool {
-	path, err := url.PathUnescape(string(request.URI().PathOriginal()))
-	if err != nil || !request.Header.IsPut() || len(request.Header.Peek("X-Amz-Copy-Source")) > 0 {
-		return false
-	}
-	for _, name := range xmlArguments {
-		if request.URI().QueryArgs().Has(name) {
-			return false
+// hold calls serve, unless r is a form for which there is no room.
+func (m *formMemory) hold(r *request, serve func()) error {
+	if r.isForm() {
+		size := int64(max(r.http.Request.Header.ContentLength(), 0))
+		defer m.bytes.Add(-size)
+		if m.bytes.Add(size) > maxFormsBytes {
+			return s3err.GetAPIError(s3err.ErrSlowDown)
 		}
 	}
-	if domain != "" && strings.Index(string(request.Host()), "."+domain) > 0 {
-		path = "bucket" + path
-	}
-	return strings.Contains(strings.Trim(path, "/"), "/")
-}
-
-func refuse(response *fasthttp.Response, code s3err.ErrorCode) {
-	e := s3err.GetAPIError(code)
-	response.SetStatusCode(e.HTTPStatusCode)
-	response.Header.SetContentType("application/xml")
-	response.SetBody(e.XMLBody("", ""))
+	serve()
+	return nil
 }

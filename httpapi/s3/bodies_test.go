@@ -39,11 +39,11 @@ func TestOnlyTheContentOfObjectsMayBeLarge(t *testing.T) {
 	for _, c := range []struct {
 		line, host, headers, refusal string
 	}{
-		{"PUT /%zz", "node", "", "EntityTooLarge"},
+		{"PUT /%zz", "node", "", "InvalidURI"},
 		{"POST /bucket", "node", form, "EntityTooLarge"},
 		{"POST /bucket?delete", "node", "", "EntityTooLarge"},
 		{"POST /bucket/key?uploadId=1", "node", "", "EntityTooLarge"},
-		{"PUT /bucket//", "node", "", "EntityTooLarge"},
+		{"PUT /bucket//", "node", "", "InvalidArgument"},
 		{"PUT /bucket/key?tagging", "node", "", "EntityTooLarge"},
 		{"PUT /bucket/copy", "node", "X-Amz-Copy-Source: bucket/other\r\n", "EntityTooLarge"},
 		{"PUT /", "bucket.s3.example", "", "EntityTooLarge"},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -17,52 +16,11 @@ import (
 	"tiercel/messages"
 )
 
-const (
-	ownDir      = model.RecordsDir
-	bucketsDir  = ownDir + "buckets/"
-	bucketKnown = 5 * time.Second // how long this node believes that a bucket is there
-	maxKnown    = 10_000
-)
-
-// bucketCache spares each request the question whether its bucket is there.
-type bucketCache struct {
-	mu    sync.Mutex
-	until map[string]time.Time // by tenant and name
-}
-
-func (b *bucketCache) has(key string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return time.Now().Before(b.until[key])
-}
-
-func (b *bucketCache) set(key string, there bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.until) >= maxKnown || b.until == nil {
-		b.until = make(map[string]time.Time)
-	}
-	if delete(b.until, key); there {
-		b.until[key] = time.Now().Add(bucketKnown)
-	}
-}
+const bucketsDir = model.RecordsDir + "buckets/"
 
 // need refuses a bucket that is not there. A directory that was made by other means than S3 is one, too.
 func (c *caller) need(ctx context.Context, bucket string) error {
-	key := c.tenant + "/" + bucket
-	if c.buckets.has(key) {
-		return nil
-	}
-	_, err := c.Store.Stat(ctx, c.tenant, bucketsDir+bucket, false)
-	if isNotFound(err) {
-		var empty bool
-		if empty, err = c.empty(ctx, bucket); err == nil && empty {
-			return s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
-		}
-	}
-	if err == nil {
-		c.buckets.set(key, true)
-	}
+	_, err := c.record(ctx, bucket)
 	return err
 }
 
@@ -95,11 +53,11 @@ func (f *files) ListBuckets(ctx context.Context, in s3response.ListBucketsInput)
 				return out, f.failure(err)
 			}
 			for _, dir := range page.Prefixes {
-				created[strings.Trim(dir, "/")] = time.UnixMilli(0).UTC()
+				created[strings.Trim(dir, "/")] = createdAt(nil)
 			}
 			for _, file := range page.Files {
 				if name, marked := strings.CutPrefix(file.Path, bucketsDir); marked {
-					created[name] = *modified(file.Row)
+					created[name] = createdAt(file.Row)
 				}
 			}
 			if after = page.Next; after == "" {
@@ -131,15 +89,6 @@ func (f *files) HeadBucket(ctx context.Context, in *s3.HeadBucketInput) (*s3.Hea
 		return nil, f.failure(err)
 	}
 	return &s3.HeadBucketOutput{BucketRegion: new(Region)}, nil
-}
-
-// GetBucketAcl is asked before each request for a bucket. Access is by keys alone.
-func (f *files) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
-	c, err := f.bucket(ctx, *in.Bucket)
-	if err != nil {
-		return nil, f.failure(err)
-	}
-	return []byte(`{"Owner":"` + c.tenant + `"}`), nil
 }
 
 // CreateBucket makes a bucket; a directory that is there already becomes one with its files.
@@ -180,7 +129,7 @@ func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
 	if err := c.endVersioning(ctx, bucket); err != nil {
 		return f.failure(err)
 	}
-	f.buckets.set(c.tenant+"/"+bucket, false)
+	defer f.records.drop(bucketID{c.tenant, bucket})
 	if _, err = f.Store.Delete(ctx, c.tenant, bucketsDir+bucket, nil); isNotFound(err) {
 		return s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}
@@ -194,42 +143,18 @@ func (f *files) GetObjectLockConfiguration(_ context.Context, bucket string) ([]
 	return nil, s3err.GetBucketErr(s3err.ErrObjectLockConfigurationNotFound, bucket)
 }
 
-// GetBucketPolicy says that there is none.
-func (f *files) GetBucketPolicy(_ context.Context, bucket string) ([]byte, error) {
-	return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucketPolicy, bucket)
-}
-
-// GetBucketCors says that there is none.
-func (f *files) GetBucketCors(_ context.Context, bucket string) ([]byte, error) {
-	return nil, s3err.GetBucketErr(s3err.ErrNoSuchCORSConfiguration, bucket)
-}
-
 // GetBucketTagging returns the tags of a bucket.
 func (f *files) GetBucketTagging(ctx context.Context, bucket string) (map[string]string, error) {
-	c, err := f.bucket(ctx, bucket)
+	tags, err := f.bucketSetting(ctx, bucket, metaTags, s3err.ErrBucketTaggingNotFound)
 	if err != nil {
-		return nil, f.failure(err)
+		return nil, err
 	}
-	row, err := c.stat(ctx, bucketsDir+bucket)
-	switch {
-	case isNotFound(err) || err == nil && row.Meta[metaTags] == "":
-		return nil, s3err.GetBucketErr(s3err.ErrBucketTaggingNotFound, bucket)
-	case err != nil:
-		return nil, f.failure(err)
-	}
-	return backend.ParseObjectTags(row.Meta[metaTags])
+	return backend.ParseObjectTags(tags)
 }
 
 // PutBucketTagging replaces the tags of a bucket.
 func (f *files) PutBucketTagging(ctx context.Context, bucket string, tags map[string]string) error {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err == nil {
-		err = c.need(ctx, bucket)
-	}
-	if err == nil {
-		_, err = c.put(ctx, &model.PutRequest{Tenant: c.tenant, Path: bucketsDir + bucket, Meta: tagged(nil, tags), Body: strings.NewReader("")})
-	}
-	return f.failure(err)
+	return f.setBucketSetting(ctx, bucket, metaTags, tagged(nil, tags)[metaTags])
 }
 
 // DeleteBucketTagging removes the tags of a bucket.

@@ -95,6 +95,9 @@ func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (o
 	var deletes errgroup.Group
 	deletes.SetLimit(deletesAtOnce)
 	for i, object := range objects {
+		if errs[i] = c.mayDelete(ctx, object); errs[i] != nil {
+			continue
+		}
 		deletes.Go(func() error {
 			gone[i], errs[i] = c.remove(ctx, *in.Bucket, object)
 			return nil

@@ -4,6 +4,9 @@
 // The protocol itself (signatures, XML, chunked bodies, presigned URLs) is done by github.com/versity/versitygw. This
 // package is what it calls a backend: buckets.go, objects.go, list.go, multipart.go.
 //
+// Before the library sees a request, request.go finds its operation. Once the signature is checked, access.go decides
+// on it by the role of the key and the policy of the bucket (policy.go, record.go).
+//
 // What S3 needs beside the content of files lies in two places:
 //
 //   - Metadata of a file whose names begin with "/" (attributes.go): its ETag, its tags, its checksum.

@@ -35,11 +35,20 @@ var codes = map[model.Code]struct {
 // failure makes an error of S3 of one of ours. What the library has said itself, of a body that does not have its
 // checksum for instance, stays.
 func (f *files) failure(err error) error {
+	if err == nil {
+		return nil
+	}
+	translated := translate(err)
+	if translated.StatusCode() == http.StatusInternalServerError {
+		f.Log.Error("an S3 request failed", slog.Any("error", err))
+	}
+	return translated
+}
+
+func translate(err error) s3err.S3Error {
 	var own s3err.S3Error
 	var coded *model.Error
 	switch {
-	case err == nil:
-		return nil
 	case errors.As(err, &own):
 		return own
 	case isNotFound(err):
@@ -49,12 +58,29 @@ func (f *files) failure(err error) error {
 			return s3err.APIError{Code: c.code, Description: coded.Message, HTTPStatusCode: c.status}
 		}
 	}
-	f.Log.Error("an S3 request failed", slog.Any("error", err))
 	return s3err.GetAPIError(s3err.ErrInternalError)
 }
 
-// TooMany is the answer to a request that there is no room for.
-func TooMany(response *fasthttp.Response) { refuse(response, s3err.ErrSlowDown) }
+// codeOf returns the code that S3 has for an error; "" for nil.
+func codeOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return translate(err).BaseError().Code
+}
+
+// Refuse answers with an error in the form of S3.
+func Refuse(response *fasthttp.Response, err error) {
+	e := translate(err)
+	writeXML(response, e.StatusCode(), e.XMLBody("", ""))
+}
+
+func writeXML(response *fasthttp.Response, status int, body []byte) {
+	response.SetStatusCode(status)
+	response.Header.SetContentType("application/xml")
+	response.Header.SetContentLength(len(body))
+	response.SetBody(body)
+}
 
 func isNotFound(err error) bool { return model.CodeOf(err) == model.CodeNotFound }
 

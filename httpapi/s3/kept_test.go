@@ -33,6 +33,10 @@ func (*keeping) Stat(context.Context, string, string, bool) (*messages.StatReply
 	return &messages.StatReply{Row: &messages.FileRow{Version: 1}}, nil
 }
 
+func (*keeping) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	return &messages.ListReply{Files: []*messages.ListedFile{{Path: req.Prefix, Row: &messages.FileRow{Version: 1}}}}, nil
+}
+
 func (k *keeping) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
 	k.puts = append(k.puts, req)
 	_, err := io.Copy(io.Discard, req.Body)

@@ -18,8 +18,6 @@ import (
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3api"
 	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3log"
 
 	"tiercel/cluster/model"
@@ -77,7 +75,8 @@ func New(cfg Config) (fasthttp.RequestHandler, error) {
 	if cfg.Domain != "" {
 		options = append(options, s3api.WithHostStyle(cfg.Domain))
 	}
-	server, err := s3api.New(&files{Config: cfg}, root, Region, accounts{keys: cfg.Keys}, &refusals{cfg}, nil, nil, nil, options...)
+	f := &files{Config: cfg}
+	server, err := s3api.New(f, root, Region, accounts{keys: cfg.Keys}, &refusals{f}, nil, nil, nil, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -86,10 +85,39 @@ func New(cfg Config) (fasthttp.RequestHandler, error) {
 	if !app.IsValid() || app.Type() != reflect.TypeFor[*fiber.App]() {
 		return nil, errors.New("the S3 library has no handler where it was expected")
 	}
-	return bounded(cfg.Domain, (*fiber.App)(app.UnsafePointer()).Handler()), nil
+	library := (*fiber.App)(app.UnsafePointer()).Handler()
+	return func(ctx *fasthttp.RequestCtx) {
+		if err := f.serve(ctx, library); err != nil {
+			Refuse(&ctx.Response, err)
+			ctx.SetConnectionClose() // the body is not read
+		}
+	}, nil
 }
 
-// accounts shows our keys to the library. It lets all of them do everything: files judges what each may do.
+// serve passes a request to the library, or returns why it does not.
+func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler) error {
+	r, err := readRequest(ctx, f.Domain)
+	if err != nil {
+		return err
+	}
+	if err := r.checkBody(); err != nil {
+		return err
+	}
+	ctx.SetUserValue(requestKey{}, r)
+	if err := f.forms.hold(r, func() { library(ctx) }); err != nil {
+		return err
+	}
+	if r.answer != nil {
+		writeXML(&ctx.Response, fasthttp.StatusOK, r.answer)
+	}
+	if ctx.Response.StatusCode() == fasthttp.StatusBadRequest {
+		// A client that signed for another region learns ours, even from an answer to HEAD.
+		ctx.Response.Header.Set("x-amz-bucket-region", Region)
+	}
+	return nil
+}
+
+// accounts shows our keys to the library. It lets all of them do everything: access.go decides what each may do.
 type accounts struct {
 	auth.IAMServiceSingle
 	keys Keys
@@ -103,24 +131,30 @@ func (a accounts) GetUserAccount(access string) (auth.Account, error) {
 	return auth.Account{Access: access, Secret: secret, Role: auth.RoleAdmin}, nil
 }
 
-// refusals tells of requests that were refused for who sent them.
-type refusals struct{ Config }
+// ResolveAccounts accepts all principals of a policy. checkPolicy checks them, because it knows the tenant.
+func (accounts) ResolveAccounts([]string) ([]string, error) { return nil, nil }
 
-func (r *refusals) Log(ctx fiber.Ctx, err error, _ []byte, _ s3log.LogMeta) {
-	var refused s3err.S3Error
-	if err == nil || r.Refused == nil || !errors.As(err, &refused) {
+// audit reports err to Config.Refused if it refuses a request for who sent it.
+func (f *files) audit(ctx *fasthttp.RequestCtx, path string, err error) {
+	if err == nil || f.Refused == nil {
 		return
 	}
-	switch code := refused.BaseError().Code; code {
+	switch code := codeOf(err); code {
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "RequestTimeTooSkewed":
 		name := ""
-		if account, ok := utils.ContextKeyAccount.Get(ctx).(auth.Account); ok && account.Access != "" {
-			if _, who, err := r.Keys.Key(account.Access, time.Now()); err == nil {
-				name = who.Name
-			}
+		if _, who, err := f.Keys.Key(accessKey(ctx), time.Now()); err == nil {
+			name = who.Name
 		}
-		r.Refused(name, ctx.Method(), strings.Clone(ctx.Path()), ctx.IP(), code) // the path lies in a buffer of the request
+		path = strings.Clone(path[:min(len(path), model.MaxPathBytes)]) // it lies in a buffer of the request
+		f.Refused(name, string(ctx.Method()), path, ctx.RemoteAddr().String(), code)
 	}
+}
+
+// refusals passes the outcome of each request from the library to audit.
+type refusals struct{ files *files }
+
+func (r *refusals) Log(ctx fiber.Ctx, err error, _ []byte, _ s3log.LogMeta) {
+	r.files.audit(ctx.RequestCtx(), ctx.Path(), err)
 }
 
 func (*refusals) HangUp() error   { return nil }
@@ -130,29 +164,9 @@ func (*refusals) Shutdown() error { return nil }
 type files struct {
 	backend.BackendUnsupported
 	Config
-	buckets bucketCache
+	records recordCache
+	forms   formMemory
 }
 
 // String names the backend.
 func (*files) String() string { return "tiercel" }
-
-// caller is who sent a request, and whose files it is about.
-type caller struct {
-	*files
-	who    *model.Principal
-	tenant string
-}
-
-// caller finds out who sent a request, and refuses what they may not do. The library has checked the signature.
-func (f *files) caller(ctx context.Context, needs model.Role) (*caller, error) {
-	account, _ := ctx.Value(string(utils.ContextKeyAccount)).(auth.Account)
-	_, who, err := f.Keys.Key(account.Access, time.Now())
-	if err != nil {
-		return nil, s3err.GetInvalidAccessKeyIdErr(account.Access)
-	}
-	if !who.Role.Includes(needs) {
-		return nil, model.Errorf(model.CodePermissionDenied, "authorize", "this needs the role %s; the key %q has %s", needs, who.Name, who.Role)
-	}
-	tenant, err := who.TenantFor("")
-	return &caller{f, who, tenant}, err
-}

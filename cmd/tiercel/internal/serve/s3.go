@@ -53,11 +53,22 @@ func (s *serving) serveS3() error {
 	if s.secrets.tokens != nil {
 		keys = s.secrets.tokens
 	}
-	handler, err := s3.New(s3.Config{Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: func(name, method, path, from, code string) {
-		s.secrets.audit.Refuse(httpapi.Action{At: time.Now().UTC(), Name: name, Remote: from, Method: method, Route: "s3", Subject: path, Outcome: code})
-	}})
+	handler, err := s3.New(s3.Config{Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3})
 	if err != nil {
 		return err
 	}
-	return s.http.ServeBeside(s.s3, "s3", handler, s3.TooMany)
+	return s.http.ServeBeside(s.s3, "s3", handler, s3.Refuse)
+}
+
+// refusedS3 counts and audits a request that was refused for who sent it.
+func (s *serving) refusedS3(name, method, path, from, code string) {
+	reason := model.CodeUnauthenticated
+	if name != "" && code == "AccessDenied" {
+		reason = model.CodePermissionDenied
+	}
+	s.http.CountRefusal(reason)
+	s.secrets.audit.Refuse(httpapi.Action{
+		At: time.Now().UTC(), Name: name, Remote: from, Method: method, Route: "s3", Subject: path,
+		Outcome: code, Status: 403,
+	})
 }

@@ -173,6 +173,7 @@ func (s *serving) open(ctx context.Context) error {
 	})
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded, SpoolDir: filepath.Join(s.cfg.DataDir, "tmp"),
+		MaxConnections: s.maxConnections(),
 	}), s.client)
 	if _, err = actors.Start(s.node, s.data, s.options()); err != nil || s.finder == nil {
 		return err

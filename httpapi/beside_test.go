@@ -1,0 +1,74 @@
+package httpapi
+
+import (
+	"io"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+)
+
+// besideTCP serves another protocol, which reads the body of /read and refuses everything else.
+// Its errors are their codes.
+func besideTCP(t *testing.T, cfg Config) *world {
+	w := inMemory(t, cfg)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	w.dial = func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
+	go w.server.ServeBeside(ln, "other", func(ctx *fasthttp.RequestCtx) {
+		if string(ctx.Path()) != "/read" {
+			ctx.Error("refused", 403)
+		} else if _, err := io.Copy(io.Discard, ctx.RequestBodyStream()); err != nil {
+			ctx.Error("cut", 400)
+		}
+	}, func(response *fasthttp.Response, err error) {
+		response.SetStatusCode(400)
+		response.SetBodyString(string(model.CodeOf(err)))
+	})
+	return w
+}
+
+var halfABody = "PUT /read HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\n" + strings.Repeat("a", 50_000)
+
+func TestBeside_CutsOffSlowClients(t *testing.T) {
+	const short = 50 * time.Millisecond
+	for request, cfg := range map[string]Config{
+		"GET / HTTP/1.1\r\nHo":              {HeaderTimeout: short},
+		"GET / HTTP/1.1\r\nHost: h\r\n\r\n": {IdleTimeout: short},
+		halfABody:                           {CrowdedStallTimeout: short, Crowded: func() bool { return true }},
+	} {
+		c, br := besideTCP(t, cfg).send(request, false)
+		require.NoError(t, c.SetReadDeadline(time.Now().Add(longEnough)))
+		_, err := io.ReadAll(br)
+		assert.NotErrorIs(t, err, os.ErrDeadlineExceeded, clip(request))
+	}
+}
+
+func TestBeside_RefusesWhatIsBeyondItsLimits(t *testing.T) {
+	for _, cfg := range []Config{{MaxConnections: 1}, {MaxConnectionsPerIP: 1}, {MaxRequests: 1}} {
+		w := besideTCP(t, cfg)
+		w.send(halfABody, false)
+		require.Eventually(t, func() bool { return w.server.inFlight.Load() == 1 }, longEnough, time.Millisecond)
+		assert.Equal(t, "overloaded", string(w.raw("GET / HTTP/1.1\r\nHost: h\r\n\r\n").body))
+	}
+}
+
+func TestBeside_ErrorsArriveAndAreCounted(t *testing.T) {
+	w := besideTCP(t, Config{})
+	const start = "PUT / HTTP/1.1\r\nHost: h\r\n"
+	for want, request := range map[string]string{
+		"too_large":        start + "A: " + strings.Repeat("a", 30_000) + "\r\n\r\n",
+		"invalid_argument": start + "Content-Length: -5\r\n\r\n",
+		"refused":          start + "Content-Length: 32000000\r\n\r\n" + strings.Repeat("a", 32_000_000),
+	} {
+		assert.Equal(t, want, string(w.raw(request).body))
+	}
+	assert.Equal(t, 3.0, valueOf(w.server.met.requests.WithLabelValues("other", "any", "4xx")))
+}
