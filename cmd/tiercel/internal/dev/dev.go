@@ -287,8 +287,8 @@ Ctrl-C stops them all; the same command starts them again.`,
 func (c *cluster) s3Example(i int) string {
 	const list = "aws --endpoint-url %s://%s s3 ls s3://models/"
 	if c.secured != nil {
-		return "env $(tiercel key create --name me --role read-write --cluster --file " + filepath.Join(c.opt.Dir, "tokens.yaml") + ") AWS_CA_BUNDLE=" +
-			filepath.Join(c.opt.Dir, "certs", "ca.crt") + " " + fmt.Sprintf(list, "https", address(c.ports[i].S3))
+		return "env $(cat " + c.secured.s3Key() + ") AWS_CA_BUNDLE=" + c.secured.ca() + " " +
+			fmt.Sprintf(list, "https", address(c.ports[i].S3))
 	}
 	return "AWS_ACCESS_KEY_ID=tiercel AWS_SECRET_ACCESS_KEY=tiercel " + fmt.Sprintf(list, "http", address(c.ports[i].S3))
 }

@@ -34,6 +34,13 @@ func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {
 	require.NoError(t, err, "it is there, as it says")
 	assert.Equal(t, model.Principal{Name: "admin", Role: model.RoleAdmin}, table.Entries()[0].Principal())
 
+	_, err = secure(dir, 1)
+	require.NoError(t, err)
+	assert.Contains(t, said(made), "env $(cat "+made.s3Key()+")")
+	key, err := os.ReadFile(made.s3Key())
+	require.NoError(t, err)
+	assert.Contains(t, string(key), "AWS_SECRET_ACCESS_KEY="+table.Keys()[0].Secret, "a second start keeps the key")
+
 	open := said(nil)
 	assert.NotContains(t, open, "token", "nobody needs one")
 	assert.Contains(t, open, "s3://models/\n\nKill one")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +41,32 @@ func secure(dir string, n int) (*secured, error) {
 			return nil, err
 		}
 	}
-	return s, s.admit()
+	if err := s.admit(); err != nil {
+		return nil, err
+	}
+	return s, s.admitS3()
+}
+
+// s3Key is the file with an S3 key for the person at the terminal, as variables of the environment.
+func (s *secured) s3Key() string { return filepath.Join(filepath.Dir(s.tokens), "s3.env") }
+
+// admitS3 makes that key unless it exists, and writes its file. The nodes know the key from their start.
+func (s *secured) admitS3() error {
+	table, err := tokens.Read(s.tokens)
+	if err != nil {
+		return err
+	}
+	key := access.Key{Entry: access.Entry{Name: "admin-s3", Role: model.RoleAdmin, Cluster: true}}
+	if i := slices.IndexFunc(table.Keys(), func(k access.Key) bool { return k.Name == key.Name }); i >= 0 {
+		key = table.Keys()[i]
+	} else if key.Access, key.Secret, err = access.NewKey(rand.Reader); err == nil {
+		err = tokens.AddKey(s.tokens, key)
+	}
+	if err != nil {
+		return err
+	}
+	text := fmt.Appendf(nil, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", key.Access, key.Secret)
+	return os.WriteFile(s.s3Key(), text, 0o600)
 }
 
 // admit makes the token of the person at the terminal, and lets it in. Its own file comes
