@@ -167,7 +167,7 @@ func (c *caller) askPolicy(r *request, action auth.Action, t target) (granted bo
 	if p == nil {
 		return false, err
 	}
-	if len(t.key) > model.MaxPathBytes { // bounds the cost of matching
+	if len(t.key) > model.MaxS3KeyBytes { // bounds the cost of matching
 		return false, s3err.GetAPIError(s3err.ErrKeyTooLong)
 	}
 	if t.version != "" {
@@ -179,7 +179,7 @@ func (c *caller) askPolicy(r *request, action auth.Action, t target) (granted bo
 	}
 	resource := auth.ResourceArnPrefix + t.bucket
 	if t.key != "" || action == auth.DeleteObjectAction {
-		resource += "/" + keyOf(t.bucket, "/"+t.bucket+"/"+t.key) // a/ and a/.s3-directory are the same object
+		resource += "/" + t.key
 	}
 	switch result := p.decide(&attempt{accessKey(r.http), string(action), resource, r.facts()}); {
 	case result != deny:

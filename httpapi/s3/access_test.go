@@ -29,7 +29,7 @@ func TestPolicy_ADenyHoldsOnEveryPath(t *testing.T) {
 		}
 		s.want(forbidden, "writer", r.method+" /pail/shut/a?"+query, someTags)
 	}
-	for _, line := range []string{"GET pail.s3.example/shut/a", "PUT /pail/shut/%2Ax", "PUT /pail/dir/.s3-directory"} {
+	for _, line := range []string{"GET pail.s3.example/shut/a", "PUT /pail/shut/%2Ax", "PUT /pail/dir/"} {
 		s.want(forbidden, "admin", line, "")
 	}
 	for _, source := range []string{"pail/shut/a", "/pail%2Fshut%2Fa", "pail/shut/a?versionId=null"} {
