@@ -126,7 +126,7 @@ func (x List_Of) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use List_Of.Descriptor instead.
 func (List_Of) EnumDescriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{23, 0}
+	return file_messages_actors_proto_rawDescGZIP(), []int{24, 0}
 }
 
 // The only registered type on the wire: an unknown inner type is refused, not a crash.
@@ -1440,6 +1440,59 @@ func (*EditVersions_Rule) isEditVersions_Kind() {}
 
 func (*EditVersions_Version) isEditVersions_Kind() {}
 
+// Answered by MutationReply.
+type EditLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Change        *ChangeLink            `protobuf:"bytes,2,opt,name=change,proto3" json:"change,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditLink) Reset() {
+	*x = EditLink{}
+	mi := &file_messages_actors_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditLink) ProtoMessage() {}
+
+func (x *EditLink) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditLink.ProtoReflect.Descriptor instead.
+func (*EditLink) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *EditLink) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *EditLink) GetChange() *ChangeLink {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
 type MutationReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1451,7 +1504,7 @@ type MutationReply struct {
 
 func (x *MutationReply) Reset() {
 	*x = MutationReply{}
-	mi := &file_messages_actors_proto_msgTypes[18]
+	mi := &file_messages_actors_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1463,7 +1516,7 @@ func (x *MutationReply) String() string {
 func (*MutationReply) ProtoMessage() {}
 
 func (x *MutationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[18]
+	mi := &file_messages_actors_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1476,7 +1529,7 @@ func (x *MutationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MutationReply.ProtoReflect.Descriptor instead.
 func (*MutationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{18}
+	return file_messages_actors_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MutationReply) GetHeader() *Header {
@@ -1514,7 +1567,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_messages_actors_proto_msgTypes[19]
+	mi := &file_messages_actors_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1579,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[19]
+	mi := &file_messages_actors_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1592,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{19}
+	return file_messages_actors_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Stat) GetHeader() *Header {
@@ -1596,7 +1649,7 @@ type StatReply struct {
 
 func (x *StatReply) Reset() {
 	*x = StatReply{}
-	mi := &file_messages_actors_proto_msgTypes[20]
+	mi := &file_messages_actors_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1661,7 @@ func (x *StatReply) String() string {
 func (*StatReply) ProtoMessage() {}
 
 func (x *StatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[20]
+	mi := &file_messages_actors_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1674,7 @@ func (x *StatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatReply.ProtoReflect.Descriptor instead.
 func (*StatReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{20}
+	return file_messages_actors_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StatReply) GetHeader() *Header {
@@ -1717,7 +1770,7 @@ type ReadManifest struct {
 
 func (x *ReadManifest) Reset() {
 	*x = ReadManifest{}
-	mi := &file_messages_actors_proto_msgTypes[21]
+	mi := &file_messages_actors_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1782,7 @@ func (x *ReadManifest) String() string {
 func (*ReadManifest) ProtoMessage() {}
 
 func (x *ReadManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[21]
+	mi := &file_messages_actors_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1795,7 @@ func (x *ReadManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifest.ProtoReflect.Descriptor instead.
 func (*ReadManifest) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{21}
+	return file_messages_actors_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReadManifest) GetHeader() *Header {
@@ -1801,7 +1854,7 @@ type ReadManifestReply struct {
 
 func (x *ReadManifestReply) Reset() {
 	*x = ReadManifestReply{}
-	mi := &file_messages_actors_proto_msgTypes[22]
+	mi := &file_messages_actors_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +1866,7 @@ func (x *ReadManifestReply) String() string {
 func (*ReadManifestReply) ProtoMessage() {}
 
 func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[22]
+	mi := &file_messages_actors_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +1879,7 @@ func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifestReply.ProtoReflect.Descriptor instead.
 func (*ReadManifestReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{22}
+	return file_messages_actors_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReadManifestReply) GetHeader() *Header {
@@ -1891,7 +1944,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_messages_actors_proto_msgTypes[23]
+	mi := &file_messages_actors_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +1956,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[23]
+	mi := &file_messages_actors_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +1969,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{23}
+	return file_messages_actors_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *List) GetHeader() *Header {
@@ -2006,7 +2059,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_messages_actors_proto_msgTypes[24]
+	mi := &file_messages_actors_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2071,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[24]
+	mi := &file_messages_actors_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2084,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{24}
+	return file_messages_actors_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListReply) GetHeader() *Header {
@@ -2108,7 +2161,7 @@ type ListedFile struct {
 
 func (x *ListedFile) Reset() {
 	*x = ListedFile{}
-	mi := &file_messages_actors_proto_msgTypes[25]
+	mi := &file_messages_actors_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2120,7 +2173,7 @@ func (x *ListedFile) String() string {
 func (*ListedFile) ProtoMessage() {}
 
 func (x *ListedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[25]
+	mi := &file_messages_actors_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2133,7 +2186,7 @@ func (x *ListedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedFile.ProtoReflect.Descriptor instead.
 func (*ListedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{25}
+	return file_messages_actors_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListedFile) GetPath() string {
@@ -2157,6 +2210,151 @@ func (x *ListedFile) GetNewest() bool {
 	return false
 }
 
+// Quorum-checked read of a link. It waits for a master.
+type ReadLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Ref           *LinkRef               `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
+	Query         *LinkQuery             `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
+	AsMaster      bool                   `protobuf:"varint,4,opt,name=as_master,json=asMaster,proto3" json:"as_master,omitempty"` // refused at once (no_master) unless this node is the master
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadLink) Reset() {
+	*x = ReadLink{}
+	mi := &file_messages_actors_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadLink) ProtoMessage() {}
+
+func (x *ReadLink) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadLink.ProtoReflect.Descriptor instead.
+func (*ReadLink) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ReadLink) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ReadLink) GetRef() *LinkRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *ReadLink) GetQuery() *LinkQuery {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+func (x *ReadLink) GetAsMaster() bool {
+	if x != nil {
+		return x.AsMaster
+	}
+	return false
+}
+
+type ReadLinkReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Page          *LinkPage              `protobuf:"bytes,3,opt,name=page,proto3" json:"page,omitempty"`
+	Volumes       []*VolumeRow           `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Away          []string               `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"` // as in StatReply
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadLinkReply) Reset() {
+	*x = ReadLinkReply{}
+	mi := &file_messages_actors_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadLinkReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadLinkReply) ProtoMessage() {}
+
+func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadLinkReply.ProtoReflect.Descriptor instead.
+func (*ReadLinkReply) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ReadLinkReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ReadLinkReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *ReadLinkReply) GetPage() *LinkPage {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+func (x *ReadLinkReply) GetVolumes() []*VolumeRow {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *ReadLinkReply) GetAway() []string {
+	if x != nil {
+		return x.Away
+	}
+	return nil
+}
+
 type ClusterStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Header          *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2167,7 +2365,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_messages_actors_proto_msgTypes[26]
+	mi := &file_messages_actors_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2377,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[26]
+	mi := &file_messages_actors_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2390,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{26}
+	return file_messages_actors_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ClusterStatus) GetHeader() *Header {
@@ -2239,7 +2437,7 @@ type ClusterStatusReply struct {
 
 func (x *ClusterStatusReply) Reset() {
 	*x = ClusterStatusReply{}
-	mi := &file_messages_actors_proto_msgTypes[27]
+	mi := &file_messages_actors_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2449,7 @@ func (x *ClusterStatusReply) String() string {
 func (*ClusterStatusReply) ProtoMessage() {}
 
 func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[27]
+	mi := &file_messages_actors_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2462,7 @@ func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusReply.ProtoReflect.Descriptor instead.
 func (*ClusterStatusReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{27}
+	return file_messages_actors_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClusterStatusReply) GetHeader() *Header {
@@ -2433,7 +2631,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_actors_proto_msgTypes[28]
+	mi := &file_messages_actors_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2445,7 +2643,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[28]
+	mi := &file_messages_actors_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2458,7 +2656,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{28}
+	return file_messages_actors_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -2493,7 +2691,7 @@ type Begin struct {
 
 func (x *Begin) Reset() {
 	*x = Begin{}
-	mi := &file_messages_actors_proto_msgTypes[29]
+	mi := &file_messages_actors_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2703,7 @@ func (x *Begin) String() string {
 func (*Begin) ProtoMessage() {}
 
 func (x *Begin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[29]
+	mi := &file_messages_actors_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2716,7 @@ func (x *Begin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Begin.ProtoReflect.Descriptor instead.
 func (*Begin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{29}
+	return file_messages_actors_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Begin) GetHeader() *Header {
@@ -2562,7 +2760,7 @@ type BeginItem struct {
 
 func (x *BeginItem) Reset() {
 	*x = BeginItem{}
-	mi := &file_messages_actors_proto_msgTypes[30]
+	mi := &file_messages_actors_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2772,7 @@ func (x *BeginItem) String() string {
 func (*BeginItem) ProtoMessage() {}
 
 func (x *BeginItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[30]
+	mi := &file_messages_actors_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2785,7 @@ func (x *BeginItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginItem.ProtoReflect.Descriptor instead.
 func (*BeginItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{30}
+	return file_messages_actors_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BeginItem) GetItem() uint64 {
@@ -2684,7 +2882,7 @@ type BeginReply struct {
 
 func (x *BeginReply) Reset() {
 	*x = BeginReply{}
-	mi := &file_messages_actors_proto_msgTypes[31]
+	mi := &file_messages_actors_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2894,7 @@ func (x *BeginReply) String() string {
 func (*BeginReply) ProtoMessage() {}
 
 func (x *BeginReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[31]
+	mi := &file_messages_actors_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2907,7 @@ func (x *BeginReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginReply.ProtoReflect.Descriptor instead.
 func (*BeginReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{31}
+	return file_messages_actors_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BeginReply) GetHeader() *Header {
@@ -2742,7 +2940,7 @@ type BeginGrant struct {
 
 func (x *BeginGrant) Reset() {
 	*x = BeginGrant{}
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2952,7 @@ func (x *BeginGrant) String() string {
 func (*BeginGrant) ProtoMessage() {}
 
 func (x *BeginGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2965,7 @@ func (x *BeginGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginGrant.ProtoReflect.Descriptor instead.
 func (*BeginGrant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{32}
+	return file_messages_actors_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BeginGrant) GetItem() uint64 {
@@ -2837,7 +3035,7 @@ type ReleaseQuota struct {
 
 func (x *ReleaseQuota) Reset() {
 	*x = ReleaseQuota{}
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +3047,7 @@ func (x *ReleaseQuota) String() string {
 func (*ReleaseQuota) ProtoMessage() {}
 
 func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +3060,7 @@ func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseQuota.ProtoReflect.Descriptor instead.
 func (*ReleaseQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{33}
+	return file_messages_actors_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReleaseQuota) GetSession() uint64 {
@@ -2889,7 +3087,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2901,7 +3099,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2914,7 +3112,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{34}
+	return file_messages_actors_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Commit) GetHeader() *Header {
@@ -2941,7 +3139,7 @@ type CommitReply struct {
 
 func (x *CommitReply) Reset() {
 	*x = CommitReply{}
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2953,7 +3151,7 @@ func (x *CommitReply) String() string {
 func (*CommitReply) ProtoMessage() {}
 
 func (x *CommitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2966,7 +3164,7 @@ func (x *CommitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitReply.ProtoReflect.Descriptor instead.
 func (*CommitReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{35}
+	return file_messages_actors_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CommitReply) GetHeader() *Header {
@@ -2995,7 +3193,7 @@ type CommitOutcome struct {
 
 func (x *CommitOutcome) Reset() {
 	*x = CommitOutcome{}
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3007,7 +3205,7 @@ func (x *CommitOutcome) String() string {
 func (*CommitOutcome) ProtoMessage() {}
 
 func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3020,7 +3218,7 @@ func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOutcome.ProtoReflect.Descriptor instead.
 func (*CommitOutcome) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{36}
+	return file_messages_actors_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CommitOutcome) GetProposal() uint64 {
@@ -3076,7 +3274,7 @@ type MasterReady struct {
 
 func (x *MasterReady) Reset() {
 	*x = MasterReady{}
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3286,7 @@ func (x *MasterReady) String() string {
 func (*MasterReady) ProtoMessage() {}
 
 func (x *MasterReady) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3299,7 @@ func (x *MasterReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterReady.ProtoReflect.Descriptor instead.
 func (*MasterReady) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{37}
+	return file_messages_actors_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MasterReady) GetNode() string {
@@ -3215,7 +3413,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3425,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3438,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{38}
+	return file_messages_actors_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Peer) GetNode() string {
@@ -3290,7 +3488,7 @@ type AppendRecords struct {
 
 func (x *AppendRecords) Reset() {
 	*x = AppendRecords{}
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3302,7 +3500,7 @@ func (x *AppendRecords) String() string {
 func (*AppendRecords) ProtoMessage() {}
 
 func (x *AppendRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3315,7 +3513,7 @@ func (x *AppendRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecords.ProtoReflect.Descriptor instead.
 func (*AppendRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{39}
+	return file_messages_actors_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AppendRecords) GetHeader() *Header {
@@ -3362,7 +3560,7 @@ type AppendItem struct {
 
 func (x *AppendItem) Reset() {
 	*x = AppendItem{}
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3572,7 @@ func (x *AppendItem) String() string {
 func (*AppendItem) ProtoMessage() {}
 
 func (x *AppendItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3585,7 @@ func (x *AppendItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendItem.ProtoReflect.Descriptor instead.
 func (*AppendItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{40}
+	return file_messages_actors_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AppendItem) GetItem() uint64 {
@@ -3457,7 +3655,7 @@ type AppendRecordsReply struct {
 
 func (x *AppendRecordsReply) Reset() {
 	*x = AppendRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3469,7 +3667,7 @@ func (x *AppendRecordsReply) String() string {
 func (*AppendRecordsReply) ProtoMessage() {}
 
 func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3482,7 +3680,7 @@ func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecordsReply.ProtoReflect.Descriptor instead.
 func (*AppendRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{41}
+	return file_messages_actors_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AppendRecordsReply) GetHeader() *Header {
@@ -3520,7 +3718,7 @@ type AppendedItem struct {
 
 func (x *AppendedItem) Reset() {
 	*x = AppendedItem{}
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3730,7 @@ func (x *AppendedItem) String() string {
 func (*AppendedItem) ProtoMessage() {}
 
 func (x *AppendedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3743,7 @@ func (x *AppendedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendedItem.ProtoReflect.Descriptor instead.
 func (*AppendedItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{42}
+	return file_messages_actors_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AppendedItem) GetItem() uint64 {
@@ -3607,7 +3805,7 @@ type ReplicateRecords struct {
 
 func (x *ReplicateRecords) Reset() {
 	*x = ReplicateRecords{}
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3619,7 +3817,7 @@ func (x *ReplicateRecords) String() string {
 func (*ReplicateRecords) ProtoMessage() {}
 
 func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3632,7 +3830,7 @@ func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecords.ProtoReflect.Descriptor instead.
 func (*ReplicateRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{43}
+	return file_messages_actors_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReplicateRecords) GetHeader() *Header {
@@ -3692,7 +3890,7 @@ type ReplicateRecordsReply struct {
 
 func (x *ReplicateRecordsReply) Reset() {
 	*x = ReplicateRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3704,7 +3902,7 @@ func (x *ReplicateRecordsReply) String() string {
 func (*ReplicateRecordsReply) ProtoMessage() {}
 
 func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3717,7 +3915,7 @@ func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecordsReply.ProtoReflect.Descriptor instead.
 func (*ReplicateRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{44}
+	return file_messages_actors_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReplicateRecordsReply) GetHeader() *Header {
@@ -3780,7 +3978,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3990,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +4003,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{45}
+	return file_messages_actors_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReportVolumes) GetHeader() *Header {
@@ -3844,7 +4042,7 @@ type ReportVolumesReply struct {
 
 func (x *ReportVolumesReply) Reset() {
 	*x = ReportVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3856,7 +4054,7 @@ func (x *ReportVolumesReply) String() string {
 func (*ReportVolumesReply) ProtoMessage() {}
 
 func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3869,7 +4067,7 @@ func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumesReply.ProtoReflect.Descriptor instead.
 func (*ReportVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{46}
+	return file_messages_actors_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReportVolumesReply) GetHeader() *Header {
@@ -3943,7 +4141,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4153,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4166,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{47}
+	return file_messages_actors_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *VolumeReport) GetVolume() uint64 {
@@ -4081,7 +4279,7 @@ type FollowerLag struct {
 
 func (x *FollowerLag) Reset() {
 	*x = FollowerLag{}
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4093,7 +4291,7 @@ func (x *FollowerLag) String() string {
 func (*FollowerLag) ProtoMessage() {}
 
 func (x *FollowerLag) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4106,7 +4304,7 @@ func (x *FollowerLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerLag.ProtoReflect.Descriptor instead.
 func (*FollowerLag) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{48}
+	return file_messages_actors_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FollowerLag) GetNode() string {
@@ -4170,7 +4368,7 @@ type CapacityReport struct {
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4182,7 +4380,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4195,7 +4393,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{49}
+	return file_messages_actors_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CapacityReport) GetNode() string {
@@ -4355,7 +4553,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4565,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4578,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{50}
+	return file_messages_actors_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -4400,7 +4598,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4610,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4623,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{51}
+	return file_messages_actors_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -4453,7 +4651,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4465,7 +4663,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4478,7 +4676,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{52}
+	return file_messages_actors_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -4543,7 +4741,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4555,7 +4753,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4568,7 +4766,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{53}
+	return file_messages_actors_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -4619,7 +4817,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4631,7 +4829,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4644,7 +4842,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{54}
+	return file_messages_actors_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -4684,7 +4882,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4696,7 +4894,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4709,7 +4907,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+	return file_messages_actors_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -4793,7 +4991,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4805,7 +5003,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4818,7 +5016,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{56}
+	return file_messages_actors_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -4915,7 +5113,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4927,7 +5125,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4940,7 +5138,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{57}
+	return file_messages_actors_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -5020,7 +5218,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5032,7 +5230,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5045,7 +5243,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{58}
+	return file_messages_actors_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -5097,7 +5295,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5307,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5320,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{59}
+	return file_messages_actors_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -5181,7 +5379,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5391,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5404,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{60}
+	return file_messages_actors_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -5250,7 +5448,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5262,7 +5460,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5275,7 +5473,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{61}
+	return file_messages_actors_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -5328,7 +5526,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5340,7 +5538,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5353,7 +5551,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{62}
+	return file_messages_actors_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -5404,7 +5602,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5416,7 +5614,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5429,7 +5627,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{63}
+	return file_messages_actors_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -5481,7 +5679,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +5691,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5506,7 +5704,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{64}
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -5557,7 +5755,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5569,7 +5767,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5582,7 +5780,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{65}
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -5624,7 +5822,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5636,7 +5834,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5649,7 +5847,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{66}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -5681,7 +5879,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5693,7 +5891,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +5904,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -5757,7 +5955,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +5967,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +5980,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -5834,7 +6032,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5846,7 +6044,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5859,7 +6057,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -5907,7 +6105,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +6117,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +6130,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -6008,7 +6206,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6020,7 +6218,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6033,7 +6231,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -6058,7 +6256,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6070,7 +6268,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6083,7 +6281,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -6133,7 +6331,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6145,7 +6343,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6158,7 +6356,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -6205,7 +6403,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6217,7 +6415,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6230,7 +6428,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -6302,7 +6500,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6314,7 +6512,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6327,7 +6525,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -6430,7 +6628,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6442,7 +6640,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6455,7 +6653,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -6573,7 +6771,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6585,7 +6783,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6598,7 +6796,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -6620,7 +6818,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6632,7 +6830,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6645,7 +6843,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -6687,7 +6885,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6699,7 +6897,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6712,7 +6910,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -6731,7 +6929,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6743,7 +6941,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6756,7 +6954,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 type Heartbeat struct {
@@ -6779,7 +6977,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6791,7 +6989,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6804,7 +7002,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -6903,7 +7101,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6915,7 +7113,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6928,7 +7126,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -6962,7 +7160,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6974,7 +7172,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6987,7 +7185,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -7022,7 +7220,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7232,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7245,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -7135,7 +7333,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7147,7 +7345,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7160,7 +7358,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Candidate) GetNode() string {
@@ -7217,7 +7415,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7229,7 +7427,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7242,7 +7440,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -7276,7 +7474,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7288,7 +7486,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7301,7 +7499,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -7322,7 +7520,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7334,7 +7532,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7347,7 +7545,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -7376,7 +7574,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7388,7 +7586,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7401,7 +7599,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -7453,7 +7651,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7465,7 +7663,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7478,7 +7676,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -7581,7 +7779,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7593,7 +7791,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7606,7 +7804,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -7633,7 +7831,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7645,7 +7843,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7658,7 +7856,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -7734,7 +7932,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7746,7 +7944,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7759,7 +7957,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -7790,7 +7988,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7802,7 +8000,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7815,7 +8013,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -7871,7 +8069,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7883,7 +8081,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7896,7 +8094,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -7930,7 +8128,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7942,7 +8140,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7955,7 +8153,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -7981,7 +8179,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8191,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8204,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -8026,7 +8224,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8038,7 +8236,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8051,7 +8249,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -8080,7 +8278,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8092,7 +8290,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8105,7 +8303,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -8146,7 +8344,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8158,7 +8356,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8171,7 +8369,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -8250,7 +8448,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8262,7 +8460,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8275,7 +8473,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -8326,7 +8524,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8338,7 +8536,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8351,7 +8549,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -8393,7 +8591,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8405,7 +8603,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8418,7 +8616,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -8446,7 +8644,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8458,7 +8656,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8471,7 +8669,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -8506,7 +8704,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8518,7 +8716,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8531,7 +8729,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -8567,7 +8765,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8579,7 +8777,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8592,7 +8790,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -8634,7 +8832,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8646,7 +8844,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8659,7 +8857,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -8692,7 +8890,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8704,7 +8902,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8717,7 +8915,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -8739,7 +8937,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8751,7 +8949,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8764,7 +8962,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -8813,7 +9011,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8825,7 +9023,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8838,7 +9036,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -8924,7 +9122,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8936,7 +9134,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8949,7 +9147,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -9000,7 +9198,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9012,7 +9210,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9025,7 +9223,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -9130,7 +9328,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9142,7 +9340,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9155,7 +9353,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -9241,7 +9439,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9253,7 +9451,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9266,7 +9464,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -9309,7 +9507,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9321,7 +9519,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9334,7 +9532,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -9378,7 +9576,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9390,7 +9588,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9403,7 +9601,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -9453,7 +9651,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9465,7 +9663,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9478,7 +9676,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -9521,7 +9719,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9533,7 +9731,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9546,7 +9744,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -9592,7 +9790,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9604,7 +9802,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9617,7 +9815,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -9681,7 +9879,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9693,7 +9891,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9706,7 +9904,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -9748,7 +9946,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9760,7 +9958,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9773,7 +9971,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -9806,7 +10004,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9818,7 +10016,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9831,7 +10029,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -9855,7 +10053,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9867,7 +10065,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9880,7 +10078,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -9939,7 +10137,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9951,7 +10149,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9964,7 +10162,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -10013,7 +10211,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10025,7 +10223,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10038,7 +10236,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -10065,7 +10263,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10077,7 +10275,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10090,7 +10288,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -10122,7 +10320,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10134,7 +10332,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10147,7 +10345,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -10197,7 +10395,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10209,7 +10407,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10222,7 +10420,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -10269,7 +10467,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10281,7 +10479,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10294,7 +10492,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -10365,7 +10563,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10377,7 +10575,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10390,7 +10588,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -10432,7 +10630,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10444,7 +10642,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10457,7 +10655,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -10495,7 +10693,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10507,7 +10705,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10520,7 +10718,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -10570,7 +10768,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10582,7 +10780,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10595,7 +10793,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -10636,7 +10834,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10648,7 +10846,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10661,7 +10859,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -10691,7 +10889,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10703,7 +10901,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10716,7 +10914,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -10756,7 +10954,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10768,7 +10966,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10781,7 +10979,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -10850,7 +11048,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10862,7 +11060,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10875,7 +11073,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -10904,7 +11102,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10916,7 +11114,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10929,7 +11127,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -10969,7 +11167,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10981,7 +11179,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10994,7 +11192,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -11016,7 +11214,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11028,7 +11226,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11041,7 +11239,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -11082,7 +11280,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11094,7 +11292,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11107,7 +11305,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -11136,7 +11334,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11148,7 +11346,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11161,7 +11359,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -11201,7 +11399,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11213,7 +11411,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11226,7 +11424,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -11247,7 +11445,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11259,7 +11457,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11272,7 +11470,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -11310,7 +11508,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11322,7 +11520,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11335,7 +11533,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -11375,7 +11573,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11387,7 +11585,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11400,7 +11598,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -11418,7 +11616,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11430,7 +11628,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11443,7 +11641,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 type SnapshotTaken struct {
@@ -11458,7 +11656,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11470,7 +11668,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11483,7 +11681,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -11528,7 +11726,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11540,7 +11738,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11553,7 +11751,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -11612,7 +11810,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11624,7 +11822,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11637,7 +11835,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -11779,7 +11977,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11791,7 +11989,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11804,7 +12002,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -11848,7 +12046,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11860,7 +12058,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11873,7 +12071,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -11910,7 +12108,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11922,7 +12120,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11935,7 +12133,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -11978,7 +12176,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11990,7 +12188,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12003,7 +12201,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -12042,7 +12240,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12054,7 +12252,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12067,7 +12265,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -12133,7 +12331,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12145,7 +12343,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12158,7 +12356,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -12200,7 +12398,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12212,7 +12410,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12225,7 +12423,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -12261,7 +12459,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12273,7 +12471,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12286,7 +12484,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -12324,7 +12522,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12336,7 +12534,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12349,7 +12547,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -12397,7 +12595,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12409,7 +12607,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12422,7 +12620,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -12448,7 +12646,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12460,7 +12658,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12473,7 +12671,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -12500,7 +12698,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12512,7 +12710,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12525,7 +12723,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -12605,7 +12803,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12617,7 +12815,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12630,7 +12828,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -12685,7 +12883,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12697,7 +12895,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12710,7 +12908,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -12737,7 +12935,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12749,7 +12947,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12762,7 +12960,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -12790,7 +12988,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12802,7 +13000,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12815,7 +13013,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -12853,6 +13051,7 @@ type LookupItem struct {
 	//	*LookupItem_ListTenants
 	//	*LookupItem_SurveyUsage
 	//	*LookupItem_FindAffected
+	//	*LookupItem_Link
 	Kind          isLookupItem_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12860,7 +13059,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12872,7 +13071,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12885,7 +13084,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -12985,6 +13184,15 @@ func (x *LookupItem) GetFindAffected() *FindAffected {
 	return nil
 }
 
+func (x *LookupItem) GetLink() *ReadLink {
+	if x != nil {
+		if x, ok := x.Kind.(*LookupItem_Link); ok {
+			return x.Link
+		}
+	}
+	return nil
+}
+
 type isLookupItem_Kind interface {
 	isLookupItem_Kind()
 }
@@ -13029,6 +13237,10 @@ type LookupItem_FindAffected struct {
 	FindAffected *FindAffected `protobuf:"bytes,10,opt,name=find_affected,json=findAffected,proto3,oneof"`
 }
 
+type LookupItem_Link struct {
+	Link *ReadLink `protobuf:"bytes,11,opt,name=link,proto3,oneof"`
+}
+
 func (*LookupItem_Stat) isLookupItem_Kind() {}
 
 func (*LookupItem_Manifest) isLookupItem_Kind() {}
@@ -13049,6 +13261,8 @@ func (*LookupItem_SurveyUsage) isLookupItem_Kind() {}
 
 func (*LookupItem_FindAffected) isLookupItem_Kind() {}
 
+func (*LookupItem_Link) isLookupItem_Kind() {}
+
 type LookupReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -13060,7 +13274,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13072,7 +13286,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13085,7 +13299,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -13123,6 +13337,7 @@ type LookupAnswer struct {
 	//	*LookupAnswer_ListTenants
 	//	*LookupAnswer_SurveyUsage
 	//	*LookupAnswer_FindAffected
+	//	*LookupAnswer_Link
 	Kind          isLookupAnswer_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -13130,7 +13345,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13142,7 +13357,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13155,7 +13370,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -13255,6 +13470,15 @@ func (x *LookupAnswer) GetFindAffected() *FindAffectedReply {
 	return nil
 }
 
+func (x *LookupAnswer) GetLink() *ReadLinkReply {
+	if x != nil {
+		if x, ok := x.Kind.(*LookupAnswer_Link); ok {
+			return x.Link
+		}
+	}
+	return nil
+}
+
 type isLookupAnswer_Kind interface {
 	isLookupAnswer_Kind()
 }
@@ -13299,6 +13523,10 @@ type LookupAnswer_FindAffected struct {
 	FindAffected *FindAffectedReply `protobuf:"bytes,10,opt,name=find_affected,json=findAffected,proto3,oneof"`
 }
 
+type LookupAnswer_Link struct {
+	Link *ReadLinkReply `protobuf:"bytes,11,opt,name=link,proto3,oneof"`
+}
+
 func (*LookupAnswer_Stat) isLookupAnswer_Kind() {}
 
 func (*LookupAnswer_Manifest) isLookupAnswer_Kind() {}
@@ -13319,6 +13547,8 @@ func (*LookupAnswer_SurveyUsage) isLookupAnswer_Kind() {}
 
 func (*LookupAnswer_FindAffected) isLookupAnswer_Kind() {}
 
+func (*LookupAnswer_Link) isLookupAnswer_Kind() {}
+
 // Compaction -> catalog, inside a Lookup: what files and uploads name in these
 // volumes, a page at a time: next of one page is after of the next; empty: the end.
 type FindExtents struct {
@@ -13333,7 +13563,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13345,7 +13575,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13358,7 +13588,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -13401,7 +13631,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13413,7 +13643,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13426,7 +13656,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -13472,7 +13702,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13484,7 +13714,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13497,7 +13727,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -13554,7 +13784,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13566,7 +13796,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13579,7 +13809,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -13609,7 +13839,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13621,7 +13851,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13634,7 +13864,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -13689,7 +13919,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13701,7 +13931,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13714,7 +13944,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -13766,7 +13996,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13778,7 +14008,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13791,7 +14021,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -13851,7 +14081,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13863,7 +14093,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13876,7 +14106,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -13944,7 +14174,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13956,7 +14186,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13969,7 +14199,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -14034,7 +14264,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14046,7 +14276,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14059,7 +14289,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -14109,7 +14339,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14121,7 +14351,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14134,7 +14364,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -14169,7 +14399,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14181,7 +14411,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14194,7 +14424,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -14223,7 +14453,7 @@ var File_messages_actors_proto protoreflect.FileDescriptor
 const file_messages_actors_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/actors.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x17messages/commands.proto\"\x82\x01\n" +
+	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x17messages/commands.proto\"\x82\x01\n" +
 	"\bEnvelope\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n" +
@@ -14331,7 +14561,10 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12/\n" +
 	"\x04rule\x18\x02 \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\x04rule\x125\n" +
 	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversionB\x06\n" +
-	"\x04kind\"\x97\x01\n" +
+	"\x04kind\"f\n" +
+	"\bEditLink\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
+	"\x06change\x18\x02 \x01(\v2\x16.tiercel.v1.ChangeLinkR\x06change\"\x97\x01\n" +
 	"\rMutationReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x121\n" +
@@ -14406,7 +14639,18 @@ const file_messages_actors_proto_rawDesc = "" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12\x16\n" +
-	"\x06newest\x18\x03 \x01(\bR\x06newest\"g\n" +
+	"\x06newest\x18\x03 \x01(\bR\x06newest\"\xa7\x01\n" +
+	"\bReadLink\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12%\n" +
+	"\x03ref\x18\x02 \x01(\v2\x13.tiercel.v1.LinkRefR\x03ref\x12+\n" +
+	"\x05query\x18\x03 \x01(\v2\x15.tiercel.v1.LinkQueryR\x05query\x12\x1b\n" +
+	"\tas_master\x18\x04 \x01(\bR\basMaster\"\xd3\x01\n" +
+	"\rReadLinkReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12(\n" +
+	"\x04page\x18\x03 \x01(\v2\x14.tiercel.v1.LinkPageR\x04page\x12/\n" +
+	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x12\n" +
+	"\x04away\x18\x05 \x03(\tR\x04away\"g\n" +
 	"\rClusterStatus\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
 	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\"\xd3\x06\n" +
@@ -15395,7 +15639,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x1f\n" +
 	"\vmin_applied\x18\x02 \x01(\x04R\n" +
 	"minApplied\x12,\n" +
-	"\x05items\x18\x03 \x03(\v2\x16.tiercel.v1.LookupItemR\x05items\"\xd1\x04\n" +
+	"\x05items\x18\x03 \x03(\v2\x16.tiercel.v1.LookupItemR\x05items\"\xfd\x04\n" +
 	"\n" +
 	"LookupItem\x12&\n" +
 	"\x04stat\x18\x01 \x01(\v2\x10.tiercel.v1.StatH\x00R\x04stat\x126\n" +
@@ -15409,12 +15653,13 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\flist_tenants\x18\b \x01(\v2\x17.tiercel.v1.ListTenantsH\x00R\vlistTenants\x12<\n" +
 	"\fsurvey_usage\x18\t \x01(\v2\x17.tiercel.v1.SurveyUsageH\x00R\vsurveyUsage\x12?\n" +
 	"\rfind_affected\x18\n" +
-	" \x01(\v2\x18.tiercel.v1.FindAffectedH\x00R\ffindAffectedB\x06\n" +
+	" \x01(\v2\x18.tiercel.v1.FindAffectedH\x00R\ffindAffected\x12*\n" +
+	"\x04link\x18\v \x01(\v2\x14.tiercel.v1.ReadLinkH\x00R\x04linkB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\vLookupReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\aanswers\x18\x02 \x03(\v2\x18.tiercel.v1.LookupAnswerR\aanswers\x12\x18\n" +
-	"\aapplied\x18\x03 \x01(\x04R\aapplied\"\x85\x05\n" +
+	"\aapplied\x18\x03 \x01(\x04R\aapplied\"\xb6\x05\n" +
 	"\fLookupAnswer\x12+\n" +
 	"\x04stat\x18\x01 \x01(\v2\x15.tiercel.v1.StatReplyH\x00R\x04stat\x12;\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x1d.tiercel.v1.ReadManifestReplyH\x00R\bmanifest\x12+\n" +
@@ -15427,7 +15672,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\flist_tenants\x18\b \x01(\v2\x1c.tiercel.v1.ListTenantsReplyH\x00R\vlistTenants\x12A\n" +
 	"\fsurvey_usage\x18\t \x01(\v2\x1c.tiercel.v1.SurveyUsageReplyH\x00R\vsurveyUsage\x12D\n" +
 	"\rfind_affected\x18\n" +
-	" \x01(\v2\x1d.tiercel.v1.FindAffectedReplyH\x00R\ffindAffectedB\x06\n" +
+	" \x01(\v2\x1d.tiercel.v1.FindAffectedReplyH\x00R\ffindAffected\x12/\n" +
+	"\x04link\x18\v \x01(\v2\x19.tiercel.v1.ReadLinkReplyH\x00R\x04linkB\x06\n" +
 	"\x04kind\"}\n" +
 	"\vFindExtents\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
@@ -15519,7 +15765,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 184)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 187)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -15541,489 +15787,507 @@ var file_messages_actors_proto_goTypes = []any{
 	(*Move)(nil),                     // 17: tiercel.v1.Move
 	(*Compose)(nil),                  // 18: tiercel.v1.Compose
 	(*EditVersions)(nil),             // 19: tiercel.v1.EditVersions
-	(*MutationReply)(nil),            // 20: tiercel.v1.MutationReply
-	(*Stat)(nil),                     // 21: tiercel.v1.Stat
-	(*StatReply)(nil),                // 22: tiercel.v1.StatReply
-	(*ReadManifest)(nil),             // 23: tiercel.v1.ReadManifest
-	(*ReadManifestReply)(nil),        // 24: tiercel.v1.ReadManifestReply
-	(*List)(nil),                     // 25: tiercel.v1.List
-	(*ListReply)(nil),                // 26: tiercel.v1.ListReply
-	(*ListedFile)(nil),               // 27: tiercel.v1.ListedFile
-	(*ClusterStatus)(nil),            // 28: tiercel.v1.ClusterStatus
-	(*ClusterStatusReply)(nil),       // 29: tiercel.v1.ClusterStatusReply
-	(*TierUse)(nil),                  // 30: tiercel.v1.TierUse
-	(*Begin)(nil),                    // 31: tiercel.v1.Begin
-	(*BeginItem)(nil),                // 32: tiercel.v1.BeginItem
-	(*BeginReply)(nil),               // 33: tiercel.v1.BeginReply
-	(*BeginGrant)(nil),               // 34: tiercel.v1.BeginGrant
-	(*ReleaseQuota)(nil),             // 35: tiercel.v1.ReleaseQuota
-	(*Commit)(nil),                   // 36: tiercel.v1.Commit
-	(*CommitReply)(nil),              // 37: tiercel.v1.CommitReply
-	(*CommitOutcome)(nil),            // 38: tiercel.v1.CommitOutcome
-	(*MasterReady)(nil),              // 39: tiercel.v1.MasterReady
-	(*Peer)(nil),                     // 40: tiercel.v1.Peer
-	(*AppendRecords)(nil),            // 41: tiercel.v1.AppendRecords
-	(*AppendItem)(nil),               // 42: tiercel.v1.AppendItem
-	(*AppendRecordsReply)(nil),       // 43: tiercel.v1.AppendRecordsReply
-	(*AppendedItem)(nil),             // 44: tiercel.v1.AppendedItem
-	(*ReplicateRecords)(nil),         // 45: tiercel.v1.ReplicateRecords
-	(*ReplicateRecordsReply)(nil),    // 46: tiercel.v1.ReplicateRecordsReply
-	(*ReportVolumes)(nil),            // 47: tiercel.v1.ReportVolumes
-	(*ReportVolumesReply)(nil),       // 48: tiercel.v1.ReportVolumesReply
-	(*VolumeReport)(nil),             // 49: tiercel.v1.VolumeReport
-	(*FollowerLag)(nil),              // 50: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),           // 51: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),                // 52: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),              // 53: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),               // 54: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),          // 55: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),              // 56: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),         // 57: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),             // 58: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),        // 59: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),               // 60: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),          // 61: tiercel.v1.ReadVolumeReply
-	(*AskBandwidth)(nil),             // 62: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 63: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 64: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 65: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 66: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 67: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 68: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 69: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 70: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 71: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 72: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 73: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 74: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 75: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 76: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 77: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 78: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 79: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 80: tiercel.v1.IAmHere
-	(*DiscoveredPeers)(nil),          // 81: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 82: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 83: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 84: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 85: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 86: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 87: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 88: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 89: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 90: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 91: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 92: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 93: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 94: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 95: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 96: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 97: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 98: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 99: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 100: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 101: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 102: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 103: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 104: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 105: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 106: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 107: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 108: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 109: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 110: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 111: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 112: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 113: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 114: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 115: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 116: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 117: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 118: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 119: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 120: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 121: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 122: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 123: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 124: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 125: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 126: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 127: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 128: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 129: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 130: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 131: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 132: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 133: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 134: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 135: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 136: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 137: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 138: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 139: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 140: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 141: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 142: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 143: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 144: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 145: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 146: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 147: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 148: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 149: tiercel.v1.TakeSnapshot
-	(*SnapshotTaken)(nil),            // 150: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 151: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 152: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 153: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 154: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 155: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 156: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 157: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 158: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 159: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 160: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 161: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 162: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 163: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 164: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 165: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 166: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 167: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 168: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 169: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 170: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 171: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 172: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 173: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 174: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 175: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil),     // 176: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 177: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 178: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 179: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 180: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 181: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 182: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 183: tiercel.v1.InstallLicenseReply
-	nil,                              // 184: tiercel.v1.Error.DetailsEntry
-	nil,                              // 185: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 186: tiercel.v1.FileAttributes
-	(*CommandResult)(nil),            // 187: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 188: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 189: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 190: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 191: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 192: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 193: tiercel.v1.ChangeVersion
-	(*Extent)(nil),                   // 194: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 195: tiercel.v1.VersioningRow
-	(*ClusterRow)(nil),               // 196: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 197: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 198: tiercel.v1.WorkerRow
-	(*JobRow)(nil),                   // 199: tiercel.v1.JobRow
-	(*Command)(nil),                  // 200: tiercel.v1.Command
-	(*Settings)(nil),                 // 201: tiercel.v1.Settings
-	(JobKind)(0),                     // 202: tiercel.v1.JobKind
-	(JobState)(0),                    // 203: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 204: tiercel.v1.TierRow
-	(*LicenseRow)(nil),               // 205: tiercel.v1.LicenseRow
+	(*EditLink)(nil),                 // 20: tiercel.v1.EditLink
+	(*MutationReply)(nil),            // 21: tiercel.v1.MutationReply
+	(*Stat)(nil),                     // 22: tiercel.v1.Stat
+	(*StatReply)(nil),                // 23: tiercel.v1.StatReply
+	(*ReadManifest)(nil),             // 24: tiercel.v1.ReadManifest
+	(*ReadManifestReply)(nil),        // 25: tiercel.v1.ReadManifestReply
+	(*List)(nil),                     // 26: tiercel.v1.List
+	(*ListReply)(nil),                // 27: tiercel.v1.ListReply
+	(*ListedFile)(nil),               // 28: tiercel.v1.ListedFile
+	(*ReadLink)(nil),                 // 29: tiercel.v1.ReadLink
+	(*ReadLinkReply)(nil),            // 30: tiercel.v1.ReadLinkReply
+	(*ClusterStatus)(nil),            // 31: tiercel.v1.ClusterStatus
+	(*ClusterStatusReply)(nil),       // 32: tiercel.v1.ClusterStatusReply
+	(*TierUse)(nil),                  // 33: tiercel.v1.TierUse
+	(*Begin)(nil),                    // 34: tiercel.v1.Begin
+	(*BeginItem)(nil),                // 35: tiercel.v1.BeginItem
+	(*BeginReply)(nil),               // 36: tiercel.v1.BeginReply
+	(*BeginGrant)(nil),               // 37: tiercel.v1.BeginGrant
+	(*ReleaseQuota)(nil),             // 38: tiercel.v1.ReleaseQuota
+	(*Commit)(nil),                   // 39: tiercel.v1.Commit
+	(*CommitReply)(nil),              // 40: tiercel.v1.CommitReply
+	(*CommitOutcome)(nil),            // 41: tiercel.v1.CommitOutcome
+	(*MasterReady)(nil),              // 42: tiercel.v1.MasterReady
+	(*Peer)(nil),                     // 43: tiercel.v1.Peer
+	(*AppendRecords)(nil),            // 44: tiercel.v1.AppendRecords
+	(*AppendItem)(nil),               // 45: tiercel.v1.AppendItem
+	(*AppendRecordsReply)(nil),       // 46: tiercel.v1.AppendRecordsReply
+	(*AppendedItem)(nil),             // 47: tiercel.v1.AppendedItem
+	(*ReplicateRecords)(nil),         // 48: tiercel.v1.ReplicateRecords
+	(*ReplicateRecordsReply)(nil),    // 49: tiercel.v1.ReplicateRecordsReply
+	(*ReportVolumes)(nil),            // 50: tiercel.v1.ReportVolumes
+	(*ReportVolumesReply)(nil),       // 51: tiercel.v1.ReportVolumesReply
+	(*VolumeReport)(nil),             // 52: tiercel.v1.VolumeReport
+	(*FollowerLag)(nil),              // 53: tiercel.v1.FollowerLag
+	(*CapacityReport)(nil),           // 54: tiercel.v1.CapacityReport
+	(*SlowDisks)(nil),                // 55: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),              // 56: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),               // 57: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),          // 58: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),              // 59: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),         // 60: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),             // 61: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),        // 62: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),               // 63: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),          // 64: tiercel.v1.ReadVolumeReply
+	(*AskBandwidth)(nil),             // 65: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 66: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 67: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 68: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 69: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 70: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 71: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 72: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 73: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 74: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 75: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 76: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 77: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 78: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 79: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 80: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 81: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 82: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 83: tiercel.v1.IAmHere
+	(*DiscoveredPeers)(nil),          // 84: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 85: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 86: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 87: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 88: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 89: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 90: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 91: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 92: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 93: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 94: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 95: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 96: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 97: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 98: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 99: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 100: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 101: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 102: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 103: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 104: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 105: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 106: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 107: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 108: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 109: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 110: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 111: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 112: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 113: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 114: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 115: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 116: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 117: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 118: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 119: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 120: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 121: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 122: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 123: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 124: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 125: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 126: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 127: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 128: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 129: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 130: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 131: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 132: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 133: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 134: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 135: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 136: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 137: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 138: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 139: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 140: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 141: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 142: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 143: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 144: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 145: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 146: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 147: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 148: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 149: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 150: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 151: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 152: tiercel.v1.TakeSnapshot
+	(*SnapshotTaken)(nil),            // 153: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 154: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 155: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 156: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 157: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 158: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 159: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 160: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 161: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 162: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 163: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 164: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 165: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 166: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 167: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 168: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 169: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 170: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 171: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 172: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 173: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 174: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 175: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 176: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 177: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 178: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil),     // 179: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 180: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 181: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 182: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 183: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 184: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 185: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 186: tiercel.v1.InstallLicenseReply
+	nil,                              // 187: tiercel.v1.Error.DetailsEntry
+	nil,                              // 188: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 189: tiercel.v1.FileAttributes
+	(*CommandResult)(nil),            // 190: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 191: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 192: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 193: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 194: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 195: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 196: tiercel.v1.ChangeVersion
+	(*ChangeLink)(nil),               // 197: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 198: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 199: tiercel.v1.VersioningRow
+	(*LinkRef)(nil),                  // 200: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 201: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 202: tiercel.v1.LinkPage
+	(*ClusterRow)(nil),               // 203: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 204: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 205: tiercel.v1.WorkerRow
+	(*JobRow)(nil),                   // 206: tiercel.v1.JobRow
+	(*Command)(nil),                  // 207: tiercel.v1.Command
+	(*Settings)(nil),                 // 208: tiercel.v1.Settings
+	(JobKind)(0),                     // 209: tiercel.v1.JobKind
+	(JobState)(0),                    // 210: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 211: tiercel.v1.TierRow
+	(*LicenseRow)(nil),               // 212: tiercel.v1.LicenseRow
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
-	184, // 1: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	187, // 1: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 2: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	186, // 3: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	189, // 3: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	5,   // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	187, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	188, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	189, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	190, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	191, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	192, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	6,   // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	5,   // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	7,   // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	186, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	189, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	5,   // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 19: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	5,   // 20: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	186, // 22: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	189, // 22: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 23: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 24: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	190, // 25: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	193, // 25: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 26: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	191, // 28: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	194, // 28: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 29: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	192, // 30: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	193, // 31: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	4,   // 32: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	5,   // 33: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	187, // 34: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	4,   // 35: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	4,   // 36: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	5,   // 37: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	188, // 38: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	189, // 39: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 40: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	4,   // 41: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	5,   // 42: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	194, // 43: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	189, // 44: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 45: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	1,   // 46: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	4,   // 47: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	5,   // 48: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	27,  // 49: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	195, // 50: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	188, // 51: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	4,   // 52: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	4,   // 53: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	5,   // 54: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	196, // 55: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	197, // 56: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	189, // 57: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	198, // 58: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	51,  // 59: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	199, // 60: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	30,  // 61: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	180, // 62: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	4,   // 63: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
-	32,  // 64: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	4,   // 65: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	34,  // 66: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	5,   // 67: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	4,   // 68: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	200, // 69: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	4,   // 70: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	38,  // 71: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	187, // 72: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	196, // 73: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	51,  // 74: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
-	40,  // 75: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	4,   // 76: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
-	42,  // 77: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 78: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	44,  // 79: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	5,   // 80: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	194, // 81: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	4,   // 82: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
-	42,  // 83: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 84: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
-	5,   // 85: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	4,   // 86: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 87: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	49,  // 88: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	51,  // 89: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	5,   // 90: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	50,  // 91: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 92: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 93: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 94: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 95: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 96: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 97: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 98: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 99: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 100: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 101: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 102: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 103: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 104: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 105: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	5,   // 106: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 107: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 108: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	5,   // 109: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 110: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 111: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	5,   // 112: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 113: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 114: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	5,   // 115: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	201, // 116: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 117: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	194, // 118: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 119: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	5,   // 120: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 121: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	198, // 122: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 123: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	5,   // 124: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	40,  // 125: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 126: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 127: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 128: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	51,  // 129: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	198, // 130: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	85,  // 131: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	85,  // 132: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 133: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	5,   // 134: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	87,  // 135: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	40,  // 136: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	185, // 137: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	87,  // 138: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 139: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 140: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	5,   // 141: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	92,  // 142: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	198, // 143: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	51,  // 144: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	189, // 145: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 146: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 147: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	5,   // 148: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	87,  // 149: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 150: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 151: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	5,   // 152: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 153: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 154: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	5,   // 155: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 156: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 157: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	5,   // 158: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 159: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 160: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	5,   // 161: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	108, // 162: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	103, // 163: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 164: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 165: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 166: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	202, // 167: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 168: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	5,   // 169: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	108, // 170: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	199, // 171: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	103, // 172: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 173: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	203, // 174: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 175: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 176: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	5,   // 177: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	112, // 178: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	50,  // 179: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 180: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 181: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	5,   // 182: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	115, // 183: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	189, // 184: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 185: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	204, // 186: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 187: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	201, // 188: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 189: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	5,   // 190: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	196, // 191: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 192: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 193: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	5,   // 194: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	121, // 195: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	4,   // 196: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	4,   // 197: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	5,   // 198: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	121, // 199: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 200: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 201: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	5,   // 202: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	126, // 203: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 204: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 205: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 206: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	130, // 207: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 208: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	5,   // 209: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	132, // 210: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	133, // 211: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 212: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 213: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	5,   // 214: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	136, // 215: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	197, // 216: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 217: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 218: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	5,   // 219: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	126, // 220: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 221: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	200, // 222: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 223: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	5,   // 224: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 225: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 226: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	5,   // 227: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	144, // 228: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	38,  // 229: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	200, // 230: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	5,   // 231: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	40,  // 232: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 233: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 234: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	5,   // 235: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	5,   // 236: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	5,   // 237: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 238: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 239: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	5,   // 240: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 241: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 242: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	165, // 243: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 244: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 245: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	5,   // 246: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 247: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	169, // 248: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	21,  // 249: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	23,  // 250: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	25,  // 251: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	28,  // 252: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	172, // 253: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	175, // 254: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	129, // 255: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	134, // 256: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	137, // 257: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	177, // 258: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	4,   // 259: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	171, // 260: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	22,  // 261: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	24,  // 262: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	26,  // 263: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	29,  // 264: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	173, // 265: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	176, // 266: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	131, // 267: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	135, // 268: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	138, // 269: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	178, // 270: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	4,   // 271: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 272: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	5,   // 273: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	174, // 274: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	194, // 275: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 276: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 277: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	5,   // 278: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	189, // 279: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 280: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 281: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	5,   // 282: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	179, // 283: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 284: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	205, // 285: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	181, // 286: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	4,   // 287: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 288: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	5,   // 289: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	290, // [290:290] is the sub-list for method output_type
-	290, // [290:290] is the sub-list for method input_type
-	290, // [290:290] is the sub-list for extension type_name
-	290, // [290:290] is the sub-list for extension extendee
-	0,   // [0:290] is the sub-list for field type_name
+	195, // 30: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	196, // 31: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	4,   // 32: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	197, // 33: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	4,   // 34: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	5,   // 35: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	190, // 36: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	4,   // 37: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	4,   // 38: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	5,   // 39: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	191, // 40: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	192, // 41: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 42: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	4,   // 43: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	5,   // 44: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	198, // 45: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	192, // 46: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 47: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 48: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	4,   // 49: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	5,   // 50: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	28,  // 51: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	199, // 52: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	191, // 53: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	4,   // 54: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	200, // 55: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	201, // 56: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	4,   // 57: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	5,   // 58: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	202, // 59: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	192, // 60: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 61: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	4,   // 62: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	5,   // 63: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	203, // 64: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	204, // 65: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	192, // 66: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	205, // 67: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	54,  // 68: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	206, // 69: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	33,  // 70: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	183, // 71: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	4,   // 72: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	35,  // 73: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
+	4,   // 74: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	37,  // 75: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	5,   // 76: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	4,   // 77: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	207, // 78: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	4,   // 79: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	41,  // 80: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	190, // 81: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	203, // 82: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	54,  // 83: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	43,  // 84: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
+	4,   // 85: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	45,  // 86: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 87: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	47,  // 88: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	5,   // 89: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	198, // 90: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	4,   // 91: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
+	45,  // 92: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 93: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
+	5,   // 94: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
+	4,   // 95: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 96: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	52,  // 97: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	54,  // 98: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	5,   // 99: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	53,  // 100: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 101: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 102: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 103: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 104: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 105: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 106: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 107: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 108: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 109: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 110: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 111: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	5,   // 112: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 113: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 114: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	5,   // 115: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 116: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 117: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	5,   // 118: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 119: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 120: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	5,   // 121: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 122: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 123: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	5,   // 124: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	208, // 125: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 126: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	198, // 127: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 128: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	5,   // 129: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 130: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	205, // 131: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 132: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	5,   // 133: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	43,  // 134: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 135: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 136: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 137: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	54,  // 138: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	205, // 139: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	88,  // 140: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	88,  // 141: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 142: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	5,   // 143: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	90,  // 144: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	43,  // 145: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	188, // 146: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	90,  // 147: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 148: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 149: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	5,   // 150: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	95,  // 151: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	205, // 152: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	54,  // 153: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	192, // 154: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 155: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 156: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	5,   // 157: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	90,  // 158: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 159: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 160: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	5,   // 161: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 162: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 163: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	5,   // 164: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 165: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 166: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	5,   // 167: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 168: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 169: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	5,   // 170: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	111, // 171: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	106, // 172: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 173: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 174: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 175: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	209, // 176: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 177: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	5,   // 178: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	111, // 179: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	206, // 180: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	106, // 181: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 182: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	210, // 183: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 184: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 185: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	5,   // 186: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	115, // 187: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	53,  // 188: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 189: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 190: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	5,   // 191: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	118, // 192: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	192, // 193: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 194: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	211, // 195: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 196: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	208, // 197: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 198: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	5,   // 199: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	203, // 200: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 201: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 202: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	5,   // 203: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	124, // 204: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	4,   // 205: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	4,   // 206: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	5,   // 207: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	124, // 208: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 209: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 210: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	5,   // 211: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	129, // 212: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 213: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 214: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 215: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	133, // 216: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 217: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	5,   // 218: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	135, // 219: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	136, // 220: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 221: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 222: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	5,   // 223: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	139, // 224: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	204, // 225: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 226: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 227: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	5,   // 228: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	129, // 229: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 230: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	207, // 231: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 232: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	5,   // 233: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 234: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 235: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	5,   // 236: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	147, // 237: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	41,  // 238: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	207, // 239: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	5,   // 240: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	43,  // 241: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 242: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 243: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	5,   // 244: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	5,   // 245: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	5,   // 246: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 247: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 248: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	5,   // 249: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 250: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 251: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	168, // 252: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 253: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 254: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	5,   // 255: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 256: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	172, // 257: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	22,  // 258: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	24,  // 259: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	26,  // 260: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	31,  // 261: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	175, // 262: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	178, // 263: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	132, // 264: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	137, // 265: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	140, // 266: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	180, // 267: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	29,  // 268: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 269: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	174, // 270: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	23,  // 271: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	25,  // 272: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	27,  // 273: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	32,  // 274: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	176, // 275: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	179, // 276: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	134, // 277: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	138, // 278: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	141, // 279: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	181, // 280: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	30,  // 281: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 282: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 283: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	5,   // 284: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	177, // 285: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	198, // 286: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 287: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 288: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	5,   // 289: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	192, // 290: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 291: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 292: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	5,   // 293: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	182, // 294: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 295: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	212, // 296: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	184, // 297: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	4,   // 298: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 299: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	5,   // 300: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	301, // [301:301] is the sub-list for method output_type
+	301, // [301:301] is the sub-list for method input_type
+	301, // [301:301] is the sub-list for extension type_name
+	301, // [301:301] is the sub-list for extension extendee
+	0,   // [0:301] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -16031,6 +16295,7 @@ func file_messages_actors_proto_init() {
 	if File_messages_actors_proto != nil {
 		return
 	}
+	file_messages_links_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_commands_proto_init()
@@ -16038,7 +16303,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 	}
-	file_messages_actors_proto_msgTypes[167].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[170].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -16049,8 +16314,9 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_ListTenants)(nil),
 		(*LookupItem_SurveyUsage)(nil),
 		(*LookupItem_FindAffected)(nil),
+		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[169].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[172].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -16061,6 +16327,7 @@ func file_messages_actors_proto_init() {
 		(*LookupAnswer_ListTenants)(nil),
 		(*LookupAnswer_SurveyUsage)(nil),
 		(*LookupAnswer_FindAffected)(nil),
+		(*LookupAnswer_Link)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -16068,7 +16335,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   184,
+			NumMessages:   187,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

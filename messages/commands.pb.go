@@ -134,6 +134,7 @@ type Command struct {
 	//	*Command_SetVersioning
 	//	*Command_ChangeVersion
 	//	*Command_Expire
+	//	*Command_ChangeLink
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -628,6 +629,15 @@ func (x *Command) GetExpire() *Expire {
 	return nil
 }
 
+func (x *Command) GetChangeLink() *ChangeLink {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeLink); ok {
+			return x.ChangeLink
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -808,6 +818,10 @@ type Command_Expire struct {
 	Expire *Expire `protobuf:"bytes,73,opt,name=expire,proto3,oneof"`
 }
 
+type Command_ChangeLink struct {
+	ChangeLink *ChangeLink `protobuf:"bytes,74,opt,name=change_link,json=changeLink,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -895,6 +909,8 @@ func (*Command_SetVersioning) isCommand_Kind() {}
 func (*Command_ChangeVersion) isCommand_Kind() {}
 
 func (*Command_Expire) isCommand_Kind() {}
+
+func (*Command_ChangeLink) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -1158,6 +1174,7 @@ type FileAttributes struct {
 	Crc32C         uint32                 `protobuf:"fixed32,8,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Conditions     *Conditions            `protobuf:"bytes,9,opt,name=conditions,proto3" json:"conditions,omitempty"`
 	ModifiedUnixMs int64                  `protobuf:"varint,10,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"` // 0: the proposal's time
+	LinkStamp      *LinkStamp             `protobuf:"bytes,11,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`                   // the write is a change of a linked cluster, and applies only if it is newer
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1260,6 +1277,13 @@ func (x *FileAttributes) GetModifiedUnixMs() int64 {
 		return x.ModifiedUnixMs
 	}
 	return 0
+}
+
+func (x *FileAttributes) GetLinkStamp() *LinkStamp {
+	if x != nil {
+		return x.LinkStamp
+	}
+	return nil
 }
 
 type PutFile struct {
@@ -4296,7 +4320,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xfd\x17\n" +
+	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xbe\x18\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4357,7 +4381,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileB\x04\xc0\xf3\x18\x02H\x00R\vcomposeFile\x12H\n" +
 	"\x0eset_versioning\x18G \x01(\v2\x19.tiercel.v1.SetVersioningB\x04\xc0\xf3\x18\x03H\x00R\rsetVersioning\x12H\n" +
 	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionB\x04\xc0\xf3\x18\x03H\x00R\rchangeVersion\x122\n" +
-	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireB\x04\xc0\xf3\x18\x03H\x00R\x06expireB\x06\n" +
+	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireB\x04\xc0\xf3\x18\x03H\x00R\x06expire\x12?\n" +
+	"\vchange_link\x18J \x01(\v2\x16.tiercel.v1.ChangeLinkB\x04\xc0\xf3\x18\x03H\x00R\n" +
+	"changeLinkB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -4381,7 +4407,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06source\x18\x04 \x01(\tB\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x06source\x12/\n" +
 	"\x0esource_version\x18\x05 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rsourceVersion\x12+\n" +
 	"\fsame_content\x18\x06 \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vsameContent\x12+\n" +
-	"\fmark_missing\x18\a \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vmarkMissing\"\x9e\x03\n" +
+	"\fmark_missing\x18\a \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vmarkMissing\"\xda\x03\n" +
 	"\x0eFileAttributes\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4397,7 +4423,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"conditions\x18\t \x01(\v2\x16.tiercel.v1.ConditionsR\n" +
 	"conditions\x12(\n" +
 	"\x10modified_unix_ms\x18\n" +
-	" \x01(\x03R\x0emodifiedUnixMs\x1a7\n" +
+	" \x01(\x03R\x0emodifiedUnixMs\x12:\n" +
+	"\n" +
+	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\x03R\tlinkStamp\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
@@ -4740,17 +4768,19 @@ var file_messages_commands_proto_goTypes = []any{
 	(*AdoptCopy)(nil),         // 50: tiercel.v1.AdoptCopy
 	(*AdoptVolume)(nil),       // 51: tiercel.v1.AdoptVolume
 	nil,                       // 52: tiercel.v1.FileAttributes.MetaEntry
-	(*TierRow)(nil),           // 53: tiercel.v1.TierRow
-	(*Settings)(nil),          // 54: tiercel.v1.Settings
-	(*Extent)(nil),            // 55: tiercel.v1.Extent
-	(VersioningState)(0),      // 56: tiercel.v1.VersioningState
-	(*WorkerRow)(nil),         // 57: tiercel.v1.WorkerRow
-	(WorkerState)(0),          // 58: tiercel.v1.WorkerState
-	(*StormBrake)(nil),        // 59: tiercel.v1.StormBrake
-	(JobKind)(0),              // 60: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),     // 61: tiercel.v1.JobQuarantine
-	(JobState)(0),             // 62: tiercel.v1.JobState
-	(*LicenseRow)(nil),        // 63: tiercel.v1.LicenseRow
+	(*ChangeLink)(nil),        // 53: tiercel.v1.ChangeLink
+	(*TierRow)(nil),           // 54: tiercel.v1.TierRow
+	(*Settings)(nil),          // 55: tiercel.v1.Settings
+	(*LinkStamp)(nil),         // 56: tiercel.v1.LinkStamp
+	(*Extent)(nil),            // 57: tiercel.v1.Extent
+	(VersioningState)(0),      // 58: tiercel.v1.VersioningState
+	(*WorkerRow)(nil),         // 59: tiercel.v1.WorkerRow
+	(WorkerState)(0),          // 60: tiercel.v1.WorkerState
+	(*StormBrake)(nil),        // 61: tiercel.v1.StormBrake
+	(JobKind)(0),              // 62: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),     // 63: tiercel.v1.JobQuarantine
+	(JobState)(0),             // 64: tiercel.v1.JobState
+	(*LicenseRow)(nil),        // 65: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -4797,42 +4827,44 @@ var file_messages_commands_proto_depIdxs = []int32{
 	12, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
 	13, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
 	14, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	53, // 44: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	54, // 45: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	45, // 46: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	52, // 47: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 48: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 49: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	55, // 50: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	5,  // 51: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 52: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 53: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	11, // 54: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	56, // 55: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	0,  // 56: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	55, // 57: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	19, // 58: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	57, // 59: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	58, // 60: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	58, // 61: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	59, // 62: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	31, // 63: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	31, // 64: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	36, // 65: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	55, // 66: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	55, // 67: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	60, // 68: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	61, // 69: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	62, // 70: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	54, // 71: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	53, // 72: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	63, // 73: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	31, // 74: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	75, // [75:75] is the sub-list for method output_type
-	75, // [75:75] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	53, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	54, // 45: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	55, // 46: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	45, // 47: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	52, // 48: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 49: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	56, // 50: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	5,  // 51: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	57, // 52: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	5,  // 53: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 54: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 55: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	11, // 56: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	58, // 57: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	0,  // 58: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	57, // 59: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	19, // 60: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	59, // 61: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	60, // 62: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	60, // 63: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	61, // 64: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	31, // 65: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	31, // 66: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	36, // 67: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	57, // 68: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	57, // 69: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	62, // 70: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	63, // 71: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	64, // 72: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	55, // 73: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	54, // 74: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	65, // 75: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	31, // 76: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	77, // [77:77] is the sub-list for method output_type
+	77, // [77:77] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -4840,6 +4872,7 @@ func file_messages_commands_proto_init() {
 	if File_messages_commands_proto != nil {
 		return
 	}
+	file_messages_links_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_commands_proto_msgTypes[0].OneofWrappers = []any{
@@ -4887,6 +4920,7 @@ func file_messages_commands_proto_init() {
 		(*Command_SetVersioning)(nil),
 		(*Command_ChangeVersion)(nil),
 		(*Command_Expire)(nil),
+		(*Command_ChangeLink)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

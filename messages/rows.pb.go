@@ -407,10 +407,11 @@ type FileRow struct {
 	DeleteMarker    bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // stands for a deletion and has no content
 	// When it became the current version, and when it was replaced, on its tenant's VersionClock. 0: before versioning
 	// began, and not yet.
-	StoredStamp   uint64 `protobuf:"varint,15,opt,name=stored_stamp,json=storedStamp,proto3" json:"stored_stamp,omitempty"`
-	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
-	AgesFromMs    uint64 `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`     // on the clock of ExpiryRow; of old versions and of the files of multipart uploads
-	ChargedBytes  uint64 `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // what it counts for its tenant, if that is not size_bytes (Settings.quota_counts_copies)
+	StoredStamp   uint64     `protobuf:"varint,15,opt,name=stored_stamp,json=storedStamp,proto3" json:"stored_stamp,omitempty"`
+	ReplacedStamp uint64     `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
+	AgesFromMs    uint64     `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`     // on the clock of ExpiryRow; of old versions and of the files of multipart uploads
+	LinkStamp     *LinkStamp `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`           // empty: no link has seen this version
+	ChargedBytes  uint64     `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // what it counts for its tenant, if that is not size_bytes (Settings.quota_counts_copies)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,11 +565,103 @@ func (x *FileRow) GetAgesFromMs() uint64 {
 	return 0
 }
 
+func (x *FileRow) GetLinkStamp() *LinkStamp {
+	if x != nil {
+		return x.LinkStamp
+	}
+	return nil
+}
+
 func (x *FileRow) GetChargedBytes() uint64 {
 	if x != nil {
 		return x.ChargedBytes
 	}
 	return 0
+}
+
+// LinkStamp names one change of a path in both clusters of a link (cluster/link).
+type LinkStamp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Link          uint64                 `protobuf:"fixed64,1,opt,name=link,proto3" json:"link,omitempty"`                  // id of the link; a stamp of another link counts as none
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                 // LinkRole.epoch under which the change was made
+	TimeUs        uint64                 `protobuf:"varint,3,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"` // hybrid logical clock
+	Origin        uint64                 `protobuf:"fixed64,4,opt,name=origin,proto3" json:"origin,omitempty"`              // the master that made it: a hash of cluster, generation and term
+	Content       uint64                 `protobuf:"fixed64,5,opt,name=content,proto3" json:"content,omitempty"`            // names the bytes; stays the same through moves and changes of tier
+	Seen          []*LinkStamp_Seen      `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`                    // the newest change of each other origin that it replaced, newest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LinkStamp) Reset() {
+	*x = LinkStamp{}
+	mi := &file_messages_rows_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkStamp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkStamp) ProtoMessage() {}
+
+func (x *LinkStamp) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkStamp.ProtoReflect.Descriptor instead.
+func (*LinkStamp) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *LinkStamp) GetLink() uint64 {
+	if x != nil {
+		return x.Link
+	}
+	return 0
+}
+
+func (x *LinkStamp) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *LinkStamp) GetTimeUs() uint64 {
+	if x != nil {
+		return x.TimeUs
+	}
+	return 0
+}
+
+func (x *LinkStamp) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *LinkStamp) GetContent() uint64 {
+	if x != nil {
+		return x.Content
+	}
+	return 0
+}
+
+func (x *LinkStamp) GetSeen() []*LinkStamp_Seen {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
 }
 
 // manifest row: m/<manifest 16 hex>/<chunk 8 hex>: up to ManifestChunkExtents extents
@@ -581,7 +674,7 @@ type ManifestRow struct {
 
 func (x *ManifestRow) Reset() {
 	*x = ManifestRow{}
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +686,7 @@ func (x *ManifestRow) String() string {
 func (*ManifestRow) ProtoMessage() {}
 
 func (x *ManifestRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +699,7 @@ func (x *ManifestRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestRow.ProtoReflect.Descriptor instead.
 func (*ManifestRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+	return file_messages_rows_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ManifestRow) GetExtents() []*Extent {
@@ -633,7 +726,7 @@ type VolumeMember struct {
 
 func (x *VolumeMember) Reset() {
 	*x = VolumeMember{}
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +738,7 @@ func (x *VolumeMember) String() string {
 func (*VolumeMember) ProtoMessage() {}
 
 func (x *VolumeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +751,7 @@ func (x *VolumeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMember.ProtoReflect.Descriptor instead.
 func (*VolumeMember) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+	return file_messages_rows_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VolumeMember) GetNode() string {
@@ -735,7 +828,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +840,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +853,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{4}
+	return file_messages_rows_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LostRange) GetFrom() uint64 {
@@ -809,7 +902,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +914,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +927,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{5}
+	return file_messages_rows_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VolumeRow) GetId() uint64 {
@@ -965,7 +1058,7 @@ type TenantRow struct {
 
 func (x *TenantRow) Reset() {
 	*x = TenantRow{}
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1070,7 @@ func (x *TenantRow) String() string {
 func (*TenantRow) ProtoMessage() {}
 
 func (x *TenantRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1083,7 @@ func (x *TenantRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRow.ProtoReflect.Descriptor instead.
 func (*TenantRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{6}
+	return file_messages_rows_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TenantRow) GetUsedBytes() int64 {
@@ -1054,7 +1147,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1159,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1172,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -1110,7 +1203,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1215,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1228,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -1173,13 +1266,14 @@ type ExpiryRow struct {
 	StepMs        uint64                 `protobuf:"varint,2,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"` // the master logs an Expire this often; 0: nothing can expire
 	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`                // key at which the round continues; empty: the next Expire starts one
 	Uploads       bool                   `protobuf:"varint,4,opt,name=uploads,proto3" json:"uploads,omitempty"`             // a multipart upload was seen or written during this round
+	Unlinked      bool                   `protobuf:"varint,5,opt,name=unlinked,proto3" json:"unlinked,omitempty"`           // a link was removed during this round; the next one removes its rows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1285,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1298,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1235,6 +1329,13 @@ func (x *ExpiryRow) GetUploads() bool {
 	return false
 }
 
+func (x *ExpiryRow) GetUnlinked() bool {
+	if x != nil {
+		return x.Unlinked
+	}
+	return false
+}
+
 // session row: s/<id 16 hex>. Results above low_water, refusals included.
 type SessionRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1248,7 +1349,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1361,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1374,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1314,7 +1415,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1427,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1440,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1370,7 +1471,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1483,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1496,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1447,7 +1548,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1560,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1573,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -1536,7 +1637,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1649,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1561,7 +1662,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -1691,7 +1792,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1804,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1817,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -1800,7 +1901,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1913,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1926,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -1999,7 +2100,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2112,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2125,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2069,7 +2170,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2182,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2195,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2219,7 +2320,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2332,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2345,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2289,7 +2390,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2402,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2415,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -2471,7 +2572,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2584,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2597,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -2637,7 +2738,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2750,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2763,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -2699,7 +2800,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2812,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2825,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -2770,7 +2871,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2782,7 +2883,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2795,7 +2896,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -2862,13 +2963,14 @@ type CommandResult struct {
 	Tier           uint32                 `protobuf:"varint,10,opt,name=tier,proto3" json:"tier,omitempty"`
 	Versioned      bool                   `protobuf:"varint,11,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // as in the FileRow that was written or removed
 	DeleteMarker   bool                   `protobuf:"varint,12,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the same
+	Verdicts       []byte                 `protobuf:"bytes,13,opt,name=verdicts,proto3" json:"verdicts,omitempty"`                              // of an offer of a link: one LinkVerdict for each entry
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2880,7 +2982,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2893,7 +2995,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -2980,6 +3082,65 @@ func (x *CommandResult) GetDeleteMarker() bool {
 	return false
 }
 
+func (x *CommandResult) GetVerdicts() []byte {
+	if x != nil {
+		return x.Verdicts
+	}
+	return nil
+}
+
+type LinkStamp_Seen struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	TimeUs        uint64                 `protobuf:"varint,2,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LinkStamp_Seen) Reset() {
+	*x = LinkStamp_Seen{}
+	mi := &file_messages_rows_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkStamp_Seen) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkStamp_Seen) ProtoMessage() {}
+
+func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkStamp_Seen.ProtoReflect.Descriptor instead.
+func (*LinkStamp_Seen) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{2, 0}
+}
+
+func (x *LinkStamp_Seen) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *LinkStamp_Seen) GetTimeUs() uint64 {
+	if x != nil {
+		return x.TimeUs
+	}
+	return 0
+}
+
 var File_messages_rows_proto protoreflect.FileDescriptor
 
 const file_messages_rows_proto_rawDesc = "" +
@@ -2995,7 +3156,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xb4\x05\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xea\x05\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3017,11 +3178,23 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\fstored_stamp\x18\x0f \x01(\x04R\vstoredStamp\x12%\n" +
 	"\x0ereplaced_stamp\x18\x10 \x01(\x04R\rreplacedStamp\x12 \n" +
 	"\fages_from_ms\x18\x11 \x01(\x04R\n" +
-	"agesFromMs\x12#\n" +
+	"agesFromMs\x124\n" +
+	"\n" +
+	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12#\n" +
 	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\";\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe9\x01\n" +
+	"\tLinkStamp\x12\x12\n" +
+	"\x04link\x18\x01 \x01(\x06R\x04link\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
+	"\atime_us\x18\x03 \x01(\x04R\x06timeUs\x12\x16\n" +
+	"\x06origin\x18\x04 \x01(\x06R\x06origin\x12\x18\n" +
+	"\acontent\x18\x05 \x01(\x06R\acontent\x12.\n" +
+	"\x04seen\x18\x06 \x03(\v2\x1a.tiercel.v1.LinkStamp.SeenR\x04seen\x1a7\n" +
+	"\x04Seen\x12\x16\n" +
+	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x17\n" +
+	"\atime_us\x18\x02 \x01(\x04R\x06timeUs\";\n" +
 	"\vManifestRow\x12,\n" +
 	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xf7\x01\n" +
 	"\fVolumeMember\x12\x12\n" +
@@ -3083,13 +3256,14 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
 	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
-	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"u\n" +
+	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"\x91\x01\n" +
 	"\tExpiryRow\x12\x1d\n" +
 	"\n" +
 	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x17\n" +
 	"\astep_ms\x18\x02 \x01(\x04R\x06stepMs\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x18\n" +
-	"\auploads\x18\x04 \x01(\bR\auploads\"\x94\x01\n" +
+	"\auploads\x18\x04 \x01(\bR\auploads\x12\x1a\n" +
+	"\bunlinked\x18\x05 \x01(\bR\bunlinked\"\x94\x01\n" +
 	"\n" +
 	"SessionRow\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
@@ -3284,7 +3458,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"min_copies\x18\x05 \x01(\rR\tminCopies\x12'\n" +
 	"\x0fdisk_preference\x18\x06 \x01(\tR\x0ediskPreference\x12&\n" +
-	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xb8\x03\n" +
+	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xd4\x03\n" +
 	"\rCommandResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
@@ -3300,7 +3474,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04tier\x18\n" +
 	" \x01(\rR\x04tier\x12\x1c\n" +
 	"\tversioned\x18\v \x01(\bR\tversioned\x12#\n" +
-	"\rdelete_marker\x18\f \x01(\bR\fdeleteMarker\x1a:\n" +
+	"\rdelete_marker\x18\f \x01(\bR\fdeleteMarker\x12\x1a\n" +
+	"\bverdicts\x18\r \x01(\fR\bverdicts\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*O\n" +
@@ -3354,7 +3529,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -3363,65 +3538,69 @@ var file_messages_rows_proto_goTypes = []any{
 	(JobState)(0),            // 4: tiercel.v1.JobState
 	(*Extent)(nil),           // 5: tiercel.v1.Extent
 	(*FileRow)(nil),          // 6: tiercel.v1.FileRow
-	(*ManifestRow)(nil),      // 7: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),     // 8: tiercel.v1.VolumeMember
-	(*LostRange)(nil),        // 9: tiercel.v1.LostRange
-	(*VolumeRow)(nil),        // 10: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),        // 11: tiercel.v1.TenantRow
-	(*VersionClock)(nil),     // 12: tiercel.v1.VersionClock
-	(*VersioningRow)(nil),    // 13: tiercel.v1.VersioningRow
-	(*ExpiryRow)(nil),        // 14: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 15: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 16: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 17: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 18: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 19: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 20: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 21: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 22: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 23: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 24: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 25: tiercel.v1.Settings
-	(*JobRow)(nil),           // 26: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 27: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 28: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 29: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 30: tiercel.v1.CommandResult
-	nil,                      // 31: tiercel.v1.FileRow.MetaEntry
-	nil,                      // 32: tiercel.v1.CommandResult.DetailsEntry
+	(*LinkStamp)(nil),        // 7: tiercel.v1.LinkStamp
+	(*ManifestRow)(nil),      // 8: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),     // 9: tiercel.v1.VolumeMember
+	(*LostRange)(nil),        // 10: tiercel.v1.LostRange
+	(*VolumeRow)(nil),        // 11: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),        // 12: tiercel.v1.TenantRow
+	(*VersionClock)(nil),     // 13: tiercel.v1.VersionClock
+	(*VersioningRow)(nil),    // 14: tiercel.v1.VersioningRow
+	(*ExpiryRow)(nil),        // 15: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 16: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 17: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 18: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 19: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 20: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 21: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 22: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 23: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 24: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 25: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 26: tiercel.v1.Settings
+	(*JobRow)(nil),           // 27: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 28: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 29: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 30: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 31: tiercel.v1.CommandResult
+	nil,                      // 32: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),   // 33: tiercel.v1.LinkStamp.Seen
+	nil,                      // 34: tiercel.v1.CommandResult.DetailsEntry
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	31, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	5,  // 2: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 3: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	8,  // 4: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	9,  // 5: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	12, // 6: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	1,  // 7: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	16, // 8: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	30, // 9: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	30, // 10: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 11: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	20, // 12: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 13: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 14: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	29, // 15: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	28, // 16: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	25, // 17: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	23, // 18: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	24, // 19: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	22, // 20: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	24, // 21: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	3,  // 22: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 23: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	27, // 24: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	32, // 25: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	32, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	7,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	33, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	5,  // 4: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 5: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	9,  // 6: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	10, // 7: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	13, // 8: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	1,  // 9: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	17, // 10: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	31, // 11: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	31, // 12: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 13: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	21, // 14: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 15: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 16: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	30, // 17: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	29, // 18: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	26, // 19: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	24, // 20: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	25, // 21: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	23, // 22: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	25, // 23: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	3,  // 24: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 25: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	28, // 26: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	34, // 27: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -3436,7 +3615,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

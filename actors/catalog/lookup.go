@@ -74,12 +74,12 @@ func (c *Catalog) answer(ctx *runtime.Context, to *actor.PID, m *messages.Lookup
 		Answers: make([]*messages.LookupAnswer, 0, len(m.Items)),
 	}
 	for _, item := range m.Items {
-		reply.Answers = append(reply.Answers, c.answerItem(item))
+		reply.Answers = append(reply.Answers, c.answerItem(ctx, item))
 	}
 	ctx.SendBulk(to, reply)
 }
 
-func (c *Catalog) answerItem(item *messages.LookupItem) *messages.LookupAnswer {
+func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *messages.LookupAnswer {
 	switch k := item.Kind.(type) {
 	case *messages.LookupItem_Stat:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(k.Stat)}}
@@ -99,6 +99,8 @@ func (c *Catalog) answerItem(item *messages.LookupItem) *messages.LookupAnswer {
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_ListTenants{ListTenants: c.listTenants(k.ListTenants)}}
 	case *messages.LookupItem_SurveyUsage:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_SurveyUsage{SurveyUsage: c.surveyUsage(k.SurveyUsage)}}
+	case *messages.LookupItem_Link:
+		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Link{Link: c.readLink(ctx, k.Link)}}
 	case *messages.LookupItem_FindAffected:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_FindAffected{FindAffected: c.findAffected(k.FindAffected)}}
 	}
@@ -203,6 +205,18 @@ func (c *Catalog) list(m *messages.List) *messages.ListReply {
 	reply := c.cat.Page(m)
 	reply.Header = messages.ReplyHeader(m.Header)
 	return reply
+}
+
+func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages.ReadLinkReply {
+	page, err := c.cat.ReadLink(m.Ref, m.Query, ctx.WallClock().UnixMilli())
+	var extents []*messages.Extent
+	for _, entry := range page.GetEntries() {
+		extents = append(extents, entry.Row.GetExtents()...)
+	}
+	volumes := c.volumesOf(extents)
+	return &messages.ReadLinkReply{
+		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Page: page, Volumes: volumes, Away: c.away(volumes),
+	}
 }
 
 // findExtents answers with one page of what names the volumes asked for.

@@ -105,6 +105,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onCompose(ctx, m)
 	case *messages.EditVersions:
 		g.onEditVersions(ctx, m)
+	case *messages.EditLink:
+		g.onEditLink(ctx, m)
 	case *messages.OpenUpload:
 		g.onOpenUpload(ctx, m)
 	case *messages.UploadPart:
@@ -113,7 +115,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onFinishUpload(ctx, m)
 	case *messages.DropUpload:
 		g.onDropUpload(ctx, m)
-	case *messages.Stat, *messages.ReadManifest, *messages.List, *messages.ClusterStatus, *messages.DescribeVolumes, *messages.FindAffected:
+	case *messages.Stat, *messages.ReadManifest, *messages.List, *messages.ClusterStatus, *messages.DescribeVolumes, *messages.FindAffected,
+		*messages.ReadLink:
 		g.onRead(ctx, m)
 	case *messages.BeginReply:
 		g.onBegun(ctx, m)

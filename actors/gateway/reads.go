@@ -63,6 +63,8 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		h, r.item.Kind = m.Header, &messages.LookupItem_Status{Status: m}
 	case *messages.DescribeVolumes:
 		h, r.item.Kind = m.Header, &messages.LookupItem_DescribeVolumes{DescribeVolumes: m}
+	case *messages.ReadLink:
+		h, r.item.Kind, err = m.Header, &messages.LookupItem_Link{Link: m}, g.checkLinkRead(ctx, m)
 	case *messages.FindAffected:
 		h, r.item.Kind = m.Header, &messages.LookupItem_FindAffected{FindAffected: m}
 	}
@@ -90,6 +92,26 @@ func checkName(tenant, path string) error {
 	return model.CheckStoredPath(path)
 }
 
+func (g *Gateway) checkLinkRead(ctx *runtime.Context, m *messages.ReadLink) error {
+	switch version := g.master.GetCluster().GetClusterVersion(); {
+	case m.AsMaster && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
+		return model.Errorf(model.CodeNoMaster, "link", "this node is not the master")
+	case version == 1 || version == 2: // an older master would not answer
+		return model.Errorf(model.CodeConflict, "link", "links need cluster version 3; upgrade all nodes first")
+	}
+	return nil
+}
+
+// batchSize returns how many of the waiting reads fit into one message.
+func batchSize(waiting []*read) int {
+	waiting = waiting[:min(len(waiting), maxReadsBatch)]
+	at := slices.IndexFunc(waiting, func(r *read) bool { return r.item.GetLink() != nil }) // it may be large, and goes alone
+	if at < 0 {
+		return len(waiting)
+	}
+	return max(at, 1)
+}
+
 func checkList(m *messages.List) error {
 	if err := model.CheckTenant(m.Tenant); err != nil {
 		return err
@@ -111,7 +133,7 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 		g.flushUnchecked(ctx)
 		return
 	}
-	n := min(len(g.reads.waiting), maxReadsBatch)
+	n := batchSize(g.reads.waiting)
 	g.nextID++
 	b := &readBatch{id: g.nextID, items: g.reads.waiting[:n:n], since: ctx.Now(), master: model.NodeID(g.master.Node)}
 	g.reads.waiting = slices.Clone(g.reads.waiting[n:])
@@ -236,6 +258,8 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 		reply = k.Status
 	case *messages.LookupAnswer_DescribeVolumes:
 		reply = k.DescribeVolumes
+	case *messages.LookupAnswer_Link:
+		reply = k.Link
 	case *messages.LookupAnswer_FindAffected:
 		reply = k.FindAffected
 	default:

@@ -3,6 +3,8 @@ package gateway
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/actors/runtime"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
@@ -40,6 +42,7 @@ func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
 	return &messages.FileAttributes{
 		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(), ContentType: f.GetContentType(), Meta: f.GetMeta(),
 		SizeBytes: f.GetSizeBytes(), Crc32C: f.GetCrc32C(), Conditions: f.GetConditions(), ModifiedUnixMs: f.GetModifiedUnixMs(),
+		LinkStamp: f.GetLinkStamp(),
 	}
 }
 
@@ -179,6 +182,19 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		return &messages.Command{Kind: &messages.Command_ChangeVersion{ChangeVersion: change}}
 	}
 	g.admitChecked(ctx, m.Header, o, checkName(change.GetTenant(), change.GetPath()))
+}
+
+// onEditLink changes a link. Stamps decide between changes of a path, so it waits for no other write.
+func (g *Gateway) onEditLink(ctx *runtime.Context, m *messages.EditLink) {
+	o := &op{reply: replyMutation}
+	o.build = func(*op) *messages.Command {
+		return &messages.Command{Kind: &messages.Command_ChangeLink{ChangeLink: m.Change}}
+	}
+	var err error
+	if size := proto.Size(m.Change); size == 0 || size > model.MaxCommandBytes-1024 {
+		err = model.Errorf(model.CodeInvalidArgument, "link", "a change of %d bytes does not fit into the log", size)
+	}
+	g.admitChecked(ctx, m.Header, o, err)
 }
 
 func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, problems ...error) {

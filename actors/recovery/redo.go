@@ -222,7 +222,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		}
 		return err // a client has just changed the path; the next call will see that
 	default:
-		return err
+		return unlessLinked(err)
 	}
 }
 

@@ -169,6 +169,14 @@ func (r *redoing) removeOne(ctx context.Context, f, renamed *messages.LostFile) 
 	case model.CodePreconditionFailed, model.CodeNotFound:
 		return nil // a client has changed it just now
 	}
+	return unlessLinked(err)
+}
+
+// unlessLinked returns nil if a change was refused because the path is the target of a link. The link brings it back.
+func unlessLinked(err error) error {
+	if messages.FromError(err).GetDetails()[model.DetailReason] == "link_target" {
+		return nil
+	}
 	return err
 }
 

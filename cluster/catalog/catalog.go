@@ -34,10 +34,15 @@ type Catalog struct {
 	survey   *survey                     // the survey under way, or nil; not part of the state
 	byTier   tierUse
 	rules    map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
+	links    []*linkEnd                                    // by name
 	expiry   *messages.ExpiryRow
 	// removedAt is the index of the newest command that deleted or renamed a client's file, or the index at which this
 	// catalog was loaded. It is not part of the state.
 	removedAt uint64
+	origin    struct { // link.Origin of a cluster row
+		of *messages.ClusterRow
+		is uint64
+	}
 	stampedAt uint64 // index of the entry that got the newest stamp; not part of the state
 
 	dirty   []cachedRow
@@ -242,6 +247,8 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 		return c.raiseVersion(e, k.RaiseVersion)
 	case *messages.Command_SetVersioning:
 		return c.setVersioning(e, k.SetVersioning)
+	case *messages.Command_ChangeLink:
+		return c.changeLink(e, k.ChangeLink)
 	case *messages.Command_SetQuota:
 		return c.setQuota(k.SetQuota)
 	case *messages.Command_RemoveQuota:

@@ -76,14 +76,18 @@ func (c *Catalog) noteUpload(file *messages.FileAttributes, row *messages.FileRo
 	}
 }
 
-// expire advances the expiry clock and continues the round over all uploads and old versions.
+// expire advances the expiry clock and continues the round over all tombstones, uploads and old versions.
 func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResult {
 	x := c.expiry
 	x.RunningMs += min(expire.GetElapsedMs(), 2*x.StepMs)
-	x.Cursor = cmp.Or(x.Cursor, prefixFile)
+	x.Cursor = cmp.Or(x.Cursor, prefixLinked) // these rows lie just before those of files
 	res := &messages.CommandResult{Version: e.index}
 	for range expiryRowsPerEntry {
 		key, _ := c.seek(x.Cursor)
+		if strings.HasPrefix(key, prefixLinked) {
+			res.Id += c.expireLinked(key)
+			continue
+		}
 		if !strings.HasPrefix(key, prefixFile) {
 			c.endExpiryRound()
 			break
@@ -149,6 +153,9 @@ func pastDirectory(dir string) string { return dir[:len(dir)-1] + "0" }
 func (c *Catalog) endExpiryRound() {
 	x := c.expiry
 	x.Cursor, x.StepMs = "", 0
+	if x.Unlinked || len(c.links) > 0 {
+		x.StepMs, x.Unlinked = maxStepMs, false
+	}
 	if x.Uploads {
 		x.StepMs, x.Uploads = stepFor(c.cluster.GetSettings().GetUploadExpirySeconds()), false
 	}

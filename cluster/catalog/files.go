@@ -166,6 +166,7 @@ func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileR
 	row.TierAsked = file.TierAsked
 	row.ContentType = file.ContentType
 	row.Meta = file.Meta
+	row.LinkStamp = file.LinkStamp
 	if charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
 		row.ChargedBytes = uint64(charge)
 	}

@@ -20,6 +20,8 @@ const (
 	prefixIdempotency = "i/"
 	prefixAge         = "j/"
 	prefixManifest    = "m/"
+	prefixLink        = "l/"
+	prefixLinked      = "e/" // tombstones and queues of links
 	prefixNull        = "n/"
 	prefixRule        = "p/"
 	prefixSession     = "s/"

@@ -77,7 +77,11 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		if err := c.useOf(tenant).addRow(c.scratch); err != nil {
 			c.halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot: %w", prefix+rest, err)
 		}
-	case prefixManifest, prefixIdempotency, prefixAge, prefixNull:
+	case prefixManifest, prefixIdempotency, prefixAge, prefixNull, prefixLinked:
+	case prefixLink:
+		l := &linkEnd{row: &messages.LinkRow{}}
+		c.decode(prefix+rest, value, l.row)
+		c.links = append(c.links, l)
 	case prefixRule:
 		tenant, _, _ := strings.Cut(rest, "\x00")
 		row := &messages.VersioningRow{}

@@ -37,7 +37,7 @@ const resultsField = 4
 func (c *Catalog) admit(e entry) *messages.CommandResult {
 	_, isCheck := e.cmd.Kind.(*messages.Command_CheckStateHash)
 	if e.cmd.Session == 0 || c.cluster == nil || isCheck {
-		return c.dispatch(e)
+		return c.dispatchLinked(e)
 	}
 	s := c.sessions[e.cmd.Session]
 	if s == nil {
@@ -56,7 +56,7 @@ func (c *Catalog) admit(e entry) *messages.CommandResult {
 	if len(s.kept) >= MaxSessionResults {
 		return refuse("session_full", "results", strconv.Itoa(len(s.kept)))
 	}
-	res := c.dispatch(e)
+	res := c.dispatchLinked(e)
 	if c.halted == nil && !s.gone { // a command may end its own session
 		c.keep(s, sequence, res)
 		c.forget(s, e.cmd.LowWater)

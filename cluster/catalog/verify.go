@@ -37,6 +37,7 @@ func (c *Catalog) Verify() []string {
 	a.eachManifest()
 	a.uploads()
 	a.sessions()
+	a.links()
 	a.caches()
 	if ours, again := c.StateHash(), c.Recompute(); !bytes.Equal(ours, again) {
 		a.problem("the state hash is %x, and of the rows it is %x", ours, again)

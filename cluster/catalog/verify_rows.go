@@ -43,6 +43,7 @@ func (a *audit) row(key, value string) {
 		a.idempotencyRow(key, rest, value)
 	case prefixAge:
 		a.ageRow(key, rest, value)
+	case prefixLink, prefixLinked: // checked by links
 	case prefixNull:
 		a.nullRow(key, rest)
 	case prefixRule, prefixTenant, prefixSession, prefixVolume, prefixWorker, prefixJob: // compared with the caches

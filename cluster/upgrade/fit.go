@@ -12,7 +12,7 @@ import (
 //
 //	1  the first
 //	2  copies depend on their source, masters leave out numbers, a wrong clock ends no licence
-//	3  old versions of files; multipart uploads end in one command, and expire; long paths of S3 objects
+//	3  old versions of files; links; multipart uploads end in one command, and expire; long paths of S3 objects
 const Newest = 3
 
 // Fit returns a command as a cluster of a version may log it: itself, or a copy without what older

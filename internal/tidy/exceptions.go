@@ -35,6 +35,10 @@ var exceptions = []exception{
 		"test code that runs on both sides of the seam, on real threads on the live one",
 	},
 	{
+		"actors/links", []string{"lock"},
+		"blocking code above the edge, on goroutines that its Env starts; it holds no lock while it waits",
+	},
+	{
 		"actors/edge", []string{"clock", "lock", "goroutine", "future"},
 		"the blocking facade through which code that is no actor talks to actors; no actor may import it",
 	},

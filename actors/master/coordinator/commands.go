@@ -77,7 +77,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile, *messages.Command_MoveFile,
-		*messages.Command_ComposeFile, *messages.Command_ChangeVersion:
+		*messages.Command_ComposeFile, *messages.Command_ChangeVersion, *messages.Command_ChangeLink:
 		return c.Cluster.GetTerm() != c.cfg.Term
 	}
 	return false

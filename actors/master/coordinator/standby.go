@@ -27,7 +27,7 @@ func waitsFor(cmd *messages.Command) waits {
 		file = k.CommitUpload.GetFile()
 	case *messages.Command_ComposeFile:
 		file = k.ComposeFile.GetFile()
-	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning:
+	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning, *messages.Command_ChangeLink:
 		return waitsIfHere
 	case *messages.Command_DeleteFile, *messages.Command_MoveFile:
 		return waitsIfHere

@@ -1,0 +1,259 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+const (
+	// window is how many pieces a lane has under way.
+	window = 8
+	// pagePieces is how many pieces of content a page of a queue has, unless its last file is larger.
+	pagePieces = 16
+	// The pause between two tries of the held files is ten times what the last try took, within these bounds.
+	minHeldPause = 3 * time.Second
+	maxHeldPause = 5 * time.Minute
+	// gatherPause lets changes gather after a short page, so that a steady load costs few log entries.
+	gatherPause = 20 * time.Millisecond
+	// acksPerCommand keeps acks with long reasons within the size of a log entry.
+	acksPerCommand = 500
+)
+
+// lane sends one queue of one cluster to the other.
+type lane struct {
+	*session
+	from, to *end
+	queue    messages.LinkQueue
+}
+
+func (l *lane) run(ctx context.Context) error {
+	for pause := pollEvery; l.cfg.Env.Sleep(ctx, pause); {
+		pause = pollEvery
+		last := l.from.last.Load()
+		if link.Queued(last.Site, l.queue).Files == 0 && (l.queue != messages.LinkQueue_LINK_FRESH || !link.Writable(last.Link)) {
+			continue
+		}
+		began := l.cfg.Env.Now()
+		switch found, err := l.pass(ctx); {
+		case err != nil:
+			return err
+		case l.queue == messages.LinkQueue_LINK_HELD:
+			pause = min(max(10*l.cfg.Env.Now().Sub(began), minHeldPause), maxHeldPause)
+		case found && l.queue == messages.LinkQueue_LINK_FRESH:
+			pause = gatherPause
+		}
+	}
+	return nil
+}
+
+// pass sends the queue, oldest first, and reports whether it had anything.
+func (l *lane) pass(ctx context.Context) (found bool, err error) {
+	for after := ""; ; found = true {
+		page, err := l.from.query(ctx, &messages.LinkQuery{
+			Of: messages.LinkQuery_QUEUE, Queue: l.queue, After: after, MostBytes: pagePieces * l.pieceBytes(),
+		})
+		if err != nil || len(page.Entries) == 0 {
+			return found, err
+		}
+		if err := l.sendPage(ctx, page); err != nil || page.Next == "" {
+			return true, err
+		}
+		if l.queue == messages.LinkQueue_LINK_HELD { // the entries of other queues have left them
+			after = page.Next
+		}
+	}
+}
+
+// transfer is a file whose content the other cluster needs.
+type transfer struct {
+	entry *messages.LinkEntry
+	reuse bool
+	ack   *messages.LinkAck
+}
+
+// done records the outcome. A file with a problem is held, and does not stop the others.
+func (t *transfer) done(problem string) {
+	if t.ack.Sent = problem == ""; problem != "" {
+		t.ack.Queue, t.ack.Reason = messages.LinkQueue_LINK_HELD, clip(problem)
+	}
+}
+
+// sendPage offers the entries of a page, sends the content that the other cluster lacks, and logs the outcomes.
+func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
+	verdicts, err := l.to.offer(ctx, page.Entries)
+	if err != nil {
+		return err
+	}
+	var acks []*messages.LinkAck
+	var whole, inParts []*transfer
+	for i, entry := range page.Entries {
+		verdict, size := messages.LinkVerdict(verdicts[i]), entry.Row.GetSizeBytes()
+		t := &transfer{entry, verdict == messages.LinkVerdict_LINK_REUSE, &messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change}}
+		switch t.ack.Queue = l.queueFor(size); {
+		case verdict == messages.LinkVerdict_LINK_DONE:
+			t.done("")
+		case verdict == messages.LinkVerdict_LINK_NO_QUOTA:
+			t.done("the tenant's quota in the receiving cluster has no room for it")
+		case entry.Lost && !t.reuse:
+			t.done("its content is lost; delete the file or store it again")
+		case t.ack.Queue != l.queue:
+		case size <= l.pieceBytes():
+			whole = append(whole, t)
+		default:
+			inParts = append(inParts, t)
+			continue
+		}
+		acks = append(acks, t.ack)
+	}
+	if err := l.sendWhole(ctx, whole); err != nil {
+		return err
+	}
+	if err := l.acknowledge(ctx, page, acks); err != nil {
+		return err
+	}
+	return l.each(ctx, len(inParts), window/2, func(ctx context.Context, i int) error {
+		if err := l.sendInParts(ctx, inParts[i]); err != nil {
+			return err
+		}
+		return l.acknowledge(ctx, page, []*messages.LinkAck{inParts[i].ack})
+	})
+}
+
+// queueFor returns the queue whose lane sends content of this size.
+func (l *lane) queueFor(size uint64) messages.LinkQueue {
+	switch {
+	case l.queue != messages.LinkQueue_LINK_FRESH || size <= l.pieceBytes()/4:
+		return l.queue
+	case size <= pagePieces*l.pieceBytes():
+		return messages.LinkQueue_LINK_LARGE
+	}
+	return messages.LinkQueue_LINK_HUGE
+}
+
+func (l *lane) acknowledge(ctx context.Context, page *messages.LinkPage, acks []*messages.LinkAck) error {
+	most := link.MaxEntries
+	if slices.ContainsFunc(acks, func(a *messages.LinkAck) bool { return a.Reason != "" }) {
+		most = acksPerCommand
+	}
+	for some := range slices.Chunk(acks, most) {
+		ack := &messages.LinkAcks{ReadUnixMs: page.Site.NowUnixMs, Acks: some}
+		if err := l.from.change(ctx, &messages.ChangeLink{Kind: &messages.ChangeLink_Ack{Ack: ack}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// each calls do for the numbers below n in order, atOnce at a time. Under a low bandwidth limit it makes few calls at a
+// time, so that other lanes do not wait long for their turn.
+func (l *lane) each(ctx context.Context, n, atOnce int, do func(ctx context.Context, i int) error) error {
+	if limit := l.row.Terms.Settings.BytesPerSecond; limit != 0 {
+		atOnce = int(min(uint64(atOnce), max(1, limit/l.pieceBytes()/2)))
+	}
+	var next atomic.Int64
+	return l.together(ctx, min(n, atOnce), func(ctx context.Context, _ int) error {
+		for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+			if err := do(ctx, i); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// sendWhole sends files of at most one piece, many in each call.
+func (l *lane) sendWhole(ctx context.Context, files []*transfer) error {
+	var groups [][]*transfer
+	for from, to, size := 0, 0, uint64(0); to < len(files); {
+		size += files[to].entry.Row.GetSizeBytes()
+		if to++; to == len(files) || to-from == maxPieces || size+files[to].entry.Row.GetSizeBytes() > l.pieceBytes() {
+			groups, from, size = append(groups, files[from:to]), to, 0
+		}
+	}
+	return l.each(ctx, len(groups), window, func(ctx context.Context, g int) error {
+		pieces := make([]*messages.LinkPiece, len(groups[g]))
+		for i, t := range groups[g] {
+			pieces[i] = &messages.LinkPiece{Entry: t.entry, Length: t.entry.Row.GetSizeBytes(), Reuse: t.reuse}
+		}
+		outcomes, err := l.carry(ctx, pieces)
+		for i, outcome := range outcomes {
+			groups[g][i].done(outcome.Error)
+		}
+		return err
+	})
+}
+
+// carry moves pieces from one cluster to the other within the bandwidth limit, and returns the outcome of each.
+func (l *lane) carry(ctx context.Context, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {
+	paid := contentBytes(pieces)
+	l.pay(ctx, paid)
+	pieces, err := l.from.fetch(ctx, pieces)
+	if err != nil {
+		return nil, err
+	}
+	if bytes := contentBytes(pieces); bytes > paid { // files have grown
+		l.pay(ctx, bytes-paid)
+	}
+	if pieces, err = l.to.store(ctx, pieces); err != nil {
+		return nil, err
+	}
+	return pieces, nil
+}
+
+func contentBytes(pieces []*messages.LinkPiece) (bytes uint64) {
+	for _, p := range pieces {
+		if !p.Reuse {
+			bytes += p.Length
+		}
+	}
+	return bytes
+}
+
+// sendInParts sends a large file from where an earlier try has stopped. It returns an error only if a cluster does not
+// answer.
+func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
+	key := l.to.cluster + t.entry.Path
+	if _, busy := l.sending.LoadOrStore(key, true); busy { // another lane sends an older version; this one stays queued
+		l.cfg.Env.Sleep(ctx, retryEvery)
+		return nil
+	}
+	defer l.sending.Delete(key)
+	switch err := l.sendParts(ctx, t); {
+	case err == nil:
+		t.done("")
+	case ctx.Err() != nil || model.CodeOf(err) == model.CodeUnavailable || model.CodeOf(err) == model.CodeNoMaster:
+		return err
+	default:
+		t.done(cmp.Or(reason(err), "it was refused"))
+	}
+	return nil
+}
+
+func (l *lane) sendParts(ctx context.Context, t *transfer) error {
+	begun, err := l.to.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Begin{Begin: t.entry}})
+	if err != nil {
+		return err
+	}
+	size := t.entry.Row.SizeBytes
+	piece := max(l.pieceBytes(), size/maxParts+1)
+	parts := (size - min(size, begun.Offset) + piece - 1) / piece
+	err = l.each(ctx, int(parts), window, func(ctx context.Context, i int) error {
+		offset := begun.Offset + uint64(i)*piece
+		outcomes, err := l.carry(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Offset: offset, Length: min(piece, size-offset), Reuse: t.reuse}})
+		if err == nil && outcomes[0].Error != "" {
+			return conflict("%s", outcomes[0].Error)
+		}
+		return err
+	})
+	if err == nil {
+		_, err = l.to.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: t.entry}})
+	}
+	return err
+}

@@ -1,0 +1,139 @@
+package links
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Site answers the calls of a link's driver for one cluster. An error is a *model.Error. A call ends with its context,
+// and within a bounded time if the cluster does not answer.
+type Site func(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error)
+
+// Cluster is this node's own cluster. *edge.Client implements it, and describes the methods.
+type Cluster interface {
+	ReadLink(ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool) (*messages.LinkPage, error)
+	ChangeLink(ctx context.Context, change *messages.ChangeLink) (*messages.CommandResult, error)
+	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
+	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error)
+	PutGroup(ctx context.Context, puts []*messages.Put) ([]*messages.PutReply, error)
+	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
+	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
+	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
+}
+
+// Env is time, concurrency and chance: real in a server, virtual in the simulator.
+type Env interface {
+	// Now returns the time of a monotonic clock.
+	Now() time.Time
+	// Sleep waits, and reports whether ctx is still alive.
+	Sleep(ctx context.Context, d time.Duration) bool
+	// Timeout returns a context that ends after d.
+	Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+	// Go runs f concurrently. wait returns when f has.
+	Go(f func()) (wait func())
+	Random() uint64
+}
+
+// Config is what a Service needs.
+type Config struct {
+	Cluster Cluster
+	Env     Env
+	// Dial returns the other cluster of a link. It makes no call yet, and shares connections between its results.
+	Dial func(*messages.LinkDial) (Site, error)
+	Log  *slog.Logger
+	// PieceBytes is the most content that one call carries; 0: 4 MiB. The simulator's files are smaller.
+	PieceBytes uint64
+}
+
+// Service is the part of a node that deals with links. It is safe for concurrent use.
+type Service struct {
+	cfg     Config
+	driving sync.Map // names of the links that have a session
+	opened  openFiles
+}
+
+// New returns a service. It drives no link before Run is called.
+func New(cfg Config) *Service { return &Service{cfg: cfg} }
+
+// retryEvery is the pause before a link without a session gets a new one.
+const retryEvery = time.Second
+
+// Run drives the links of this cluster whenever this node is its master, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	for s.cfg.Env.Sleep(ctx, retryEvery) {
+		page, _ := s.cfg.Cluster.ReadLink(ctx, nil, &messages.LinkQuery{Of: messages.LinkQuery_NAMES}, true)
+		for _, name := range page.GetNames() {
+			if _, running := s.driving.LoadOrStore(name, true); !running {
+				s.cfg.Env.Go(func() {
+					defer s.driving.Delete(name)
+					s.drive(ctx, name)
+				})
+			}
+		}
+	}
+}
+
+// drive runs one session of a link, and records why it has ended.
+func (s *Service) drive(ctx context.Context, name string) {
+	ref := &messages.LinkRef{Name: name}
+	page, err := s.cfg.Cluster.ReadLink(ctx, ref, nil, true)
+	if err != nil || page.Link.Dial == nil {
+		return
+	}
+	own, peer, err := s.ends(page.Link)
+	if err == nil {
+		err = (&session{Service: s, ends: [2]*end{own, peer}, row: page.Link}).run(ctx)
+	}
+	if err == nil {
+		return
+	}
+	page, gone := s.cfg.Cluster.ReadLink(ctx, own.ref, nil, true)
+	if gone != nil || page.Link.Report.Error == reason(err) {
+		return
+	}
+	if page.Link.Report.Error == "" {
+		s.cfg.Log.Warn("a link is interrupted; it is tried again every second", "link", name, "error", err)
+	}
+	_ = own.report(ctx, &messages.LinkReport{Error: reason(err)}) // otherwise the age of the report shows it
+}
+
+// reason returns the text of an error as it is kept in the catalog.
+func reason(err error) string { return clip(messages.FromError(err).Message) }
+
+func clip(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), link.MaxReasonBytes)], "")
+}
+
+// together runs n calls concurrently. The first error ends the others and is returned.
+func (s *Service) together(ctx context.Context, n int, call func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	waits := make([]func(), n)
+	for i := range n {
+		waits[i] = s.cfg.Env.Go(func() {
+			if err := call(ctx, i); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	for _, wait := range waits {
+		wait()
+	}
+	return context.Cause(ctx)
+}
+
+func invalid(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "link", format, args...)
+}
+
+func conflict(format string, args ...any) error {
+	return model.Errorf(model.CodeConflict, "link", format, args...)
+}

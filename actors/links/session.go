@@ -1,0 +1,130 @@
+package links
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/pace"
+	"tiercel/messages"
+)
+
+const (
+	// heartbeatEvery is how often the driver reads both ends and brings their terms in line.
+	heartbeatEvery = 500 * time.Millisecond
+	// heartbeatTimeout ends a session whose other end is silent, with all its transfers.
+	heartbeatTimeout = 15 * time.Second
+	// pollEvery is how often an idle lane looks for work.
+	pollEvery = 100 * time.Millisecond
+)
+
+// errChanged ends a session whose link has other endpoints, or another limit, or was paused or resumed.
+var errChanged = errors.New("the link has changed")
+
+// session drives a link until something fails. The next session continues from what the catalogs say.
+type session struct {
+	*Service
+	ends    [2]*end           // this cluster and the other one
+	row     *messages.LinkRow // when the session began
+	walk    atomic.Pointer[messages.LinkWalk]
+	sending sync.Map // paths whose parts are under way
+
+	mu     sync.Mutex
+	bucket pace.Bucket // of both directions together
+}
+
+// run returns nil if the session has ended because the link was changed.
+func (s *session) run(ctx context.Context) error {
+	s.walk.Store(s.row.Report.Walk)
+	s.bucket.SetRate(s.cfg.Env.Now(), s.row.Terms.Settings.BytesPerSecond)
+	tasks := []func(context.Context) error{s.heartbeats}
+	if !s.row.Terms.Settings.Paused {
+		tasks = append(tasks, s.walks)
+		for i, from := range s.ends {
+			for queue := range len(messages.LinkQueue_name) {
+				tasks = append(tasks, (&lane{session: s, from: from, to: s.ends[1-i], queue: messages.LinkQueue(queue)}).run)
+			}
+		}
+	}
+	err := s.heartbeat(ctx)
+	if err == nil {
+		err = s.together(ctx, len(tasks), func(ctx context.Context, i int) error { return tasks[i](ctx) })
+	}
+	if errors.Is(err, errChanged) {
+		return nil
+	}
+	return err
+}
+
+func (s *session) heartbeats(ctx context.Context) (err error) {
+	for err == nil && s.cfg.Env.Sleep(ctx, heartbeatEvery) {
+		err = s.heartbeat(ctx)
+	}
+	return err
+}
+
+// heartbeat gives both clusters the newer terms and a report of the other one. It also ends a switch.
+func (s *session) heartbeat(ctx context.Context) (err error) {
+	ctx, cancel := s.cfg.Env.Timeout(ctx, heartbeatTimeout)
+	defer cancel()
+	walk := s.walk.Load() // before the queues, which then hold all that it has found
+	var pages [2]*messages.LinkPage
+	if pages[0], err = s.cfg.Cluster.ReadLink(ctx, s.ends[0].ref, nil, true); err != nil {
+		return err
+	}
+	s.ends[0].last.Store(pages[0])
+	if pages[1], err = s.ends[1].query(ctx, &messages.LinkQuery{}); err != nil {
+		return err
+	}
+	terms := link.Merge(pages[0].Link.Terms, pages[1].Link.Terms)
+	for i, page := range pages {
+		terms = link.Merge(terms, &messages.LinkTerms{Role: link.HandOver(page, pages[1-i].Site, walk)})
+	}
+	for i, page := range pages {
+		if err == nil && !proto.Equal(page.Link.Terms, terms) {
+			err = s.ends[i].merge(ctx, terms)
+		}
+		if report := (&messages.LinkReport{Peer: pages[1-i].Site, Walk: walk}); err == nil && isNews(page, report) {
+			err = s.ends[i].report(ctx, report)
+		}
+	}
+	then, now := s.row.Terms.Settings, terms.Settings
+	if err == nil && (then.Paused != now.Paused || then.BytesPerSecond != now.BytesPerSecond || !proto.Equal(s.row.Dial, pages[0].Link.Dial)) {
+		return errChanged
+	}
+	return err
+}
+
+// isNews reports whether a report is worth a log entry in the cluster that a page is from.
+func isNews(page *messages.LinkPage, report *messages.LinkReport) bool {
+	kept := proto.CloneOf(page.Link.Report)
+	if age := page.Site.NowUnixMs - kept.AtUnixMs; kept.Peer == nil || age < 0 || age >= link.ReportEvery.Milliseconds() {
+		return true
+	}
+	kept.AtUnixMs, kept.Peer.NowUnixMs, kept.Peer.SentUntilUnixMs = 0, report.Peer.NowUnixMs, report.Peer.SentUntilUnixMs
+	return !proto.Equal(kept, report)
+}
+
+// pieceBytes returns the most content that one call carries. Under a low limit pieces are small, so the flow is even.
+func (s *session) pieceBytes() uint64 {
+	piece := pace.Piece(s.row.Terms.Settings.BytesPerSecond)
+	if s.cfg.PieceBytes != 0 {
+		return min(piece, s.cfg.PieceBytes)
+	}
+	return piece
+}
+
+// pay waits until the bandwidth limit allows so many bytes, or the session ends.
+func (s *session) pay(ctx context.Context, bytes uint64) {
+	s.mu.Lock()
+	wait := s.bucket.Take(s.cfg.Env.Now(), bytes)
+	s.mu.Unlock()
+	if wait > 0 {
+		s.cfg.Env.Sleep(ctx, wait)
+	}
+}

@@ -1,0 +1,84 @@
+package links
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// MaxCallBytes bounds an encoded LinkCall or LinkAnswer: content, and the attributes of maxPieces files.
+const MaxCallBytes = model.MaxExtentBytes + maxPieces*(12<<10)
+
+// Serve answers a call of another cluster. The caller must have checked that it may act for call.Ref.Tenant.
+//
+// Without the id of a link, the other cluster learns only this cluster's id. It can never make this cluster connect
+// anywhere.
+func (s *Service) Serve(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
+	ref, change := call.GetRef(), call.GetChange()
+	switch create := change.GetCreate(); {
+	case model.CheckTenant(ref.GetTenant()) != nil || ref.Id == 0 || proto.Size(call.GetQuery()) > model.MaxCommandBytes:
+		return nil, invalid("the call names no link, or is too large")
+	case change.GetDial() != nil,
+		create != nil && (create.Dial != nil || create.Scope.GetTenant() != ref.Tenant || create.Scope.Founder != create.Peer):
+		return nil, model.Errorf(model.CodePermissionDenied, "link", "another cluster may not ask for this change")
+	}
+	answer, err := s.answer(ctx, call)
+	if page := answer.GetPage(); page != nil && page.Link == nil {
+		answer.Page = &messages.LinkPage{Site: page.Site} // without the names of other links
+	}
+	return answer, err
+}
+
+// answer is the Site of this cluster.
+func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
+	var err error
+	answer := &messages.LinkAnswer{}
+	switch k := call.Kind.(type) {
+	case *messages.LinkCall_Query:
+		answer.Page, err = s.cfg.Cluster.ReadLink(ctx, call.Ref, k.Query, false)
+	case *messages.LinkCall_Change:
+		var result *messages.CommandResult
+		result, err = s.cfg.Cluster.ChangeLink(ctx, &messages.ChangeLink{Ref: call.Ref, Kind: k.Change.GetKind()})
+		answer.Verdicts = result.GetVerdicts()
+	case *messages.LinkCall_Fetch:
+		if err = checkPieces(call.Ref, k.Fetch.GetPieces()...); err == nil {
+			answer.Pieces, err = s.read(ctx, call.Ref, k.Fetch.GetPieces(), false)
+		}
+	case *messages.LinkCall_Store:
+		if err = checkPieces(call.Ref, k.Store.GetPieces()...); err == nil {
+			answer.Pieces, err = s.store(ctx, call.Ref, k.Store.GetPieces())
+		}
+	case *messages.LinkCall_Begin:
+		if err = checkPieces(call.Ref, &messages.LinkPiece{Entry: k.Begin}); err == nil {
+			answer.Offset, err = s.begin(ctx, call.Ref, k.Begin)
+		}
+	case *messages.LinkCall_Finish:
+		if err = checkPieces(call.Ref, &messages.LinkPiece{Entry: k.Finish}); err == nil {
+			err = s.finish(ctx, call.Ref, k.Finish)
+		}
+	default:
+		err = invalid("this node does not know the call; upgrade it")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
+// checkPieces refuses pieces that are not within a stamped file of the link, or too many.
+func checkPieces(ref *messages.LinkRef, pieces ...*messages.LinkPiece) error {
+	pathBytes := 0
+	for i, p := range pieces {
+		row := p.GetEntry().GetRow()
+		if pathBytes += len(p.GetEntry().GetPath()); i >= maxPieces || pathBytes > model.MaxCommandBytes ||
+			row == nil || row.Tier < 1 || row.Tier > uint32(len(model.Tiers)) || !link.ValidStamp(p.Entry.Stamp, ref.Id) ||
+			p.Offset > row.SizeBytes || p.Length > row.SizeBytes-p.Offset || p.Part && p.Length == 0 {
+			return invalid("piece %d of the call is not valid", i)
+		}
+	}
+	return nil
+}

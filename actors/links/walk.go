@@ -1,0 +1,158 @@
+package links
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/messages"
+)
+
+// maxCopyQueue is the number of queued files at which a walk waits for the lane that copies them.
+const maxCopyQueue = 20_000
+
+// walks compares all paths of both clusters whenever that is due, and queues the differences. The first walk is the
+// initial copy. Heartbeats log how far it has come.
+func (s *session) walks(ctx context.Context) error {
+	for {
+		own, peer, walk := s.ends[0].last.Load(), s.ends[1].last.Load(), s.walk.Load()
+		queued := link.Queued(own.Site, messages.LinkQueue_LINK_COPY).Files + link.Queued(peer.Site, messages.LinkQueue_LINK_COPY).Files
+		var err error
+		switch next := link.NextWalk(walk, own.Link.Terms, own.Site, peer.Site); {
+		case next != nil && next.First:
+			var total *messages.LinkBacklog
+			total, err = s.measure(ctx, s.row.Scope)
+			walk, next.TotalBytes = next, total.GetBytes()
+		case next != nil:
+			walk, next.TotalBytes = next, walk.CheckedBytes
+		case walk.EndedUnixMs == 0 && queued < maxCopyQueue:
+			walk = proto.CloneOf(walk)
+			err = s.comparePage(ctx, walk)
+		case !s.cfg.Env.Sleep(ctx, pollEvery):
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		s.walk.Store(walk)
+	}
+}
+
+// comparePage advances a walk by one page. If the clusters agree, only a digest crosses the line.
+func (s *session) comparePage(ctx context.Context, walk *messages.LinkWalk) error {
+	own, err := s.ends[0].query(ctx, &messages.LinkQuery{Of: messages.LinkQuery_FILES, After: walk.After})
+	if err != nil {
+		return err
+	}
+	peer, err := s.ends[1].query(ctx, &messages.LinkQuery{Of: messages.LinkQuery_FILES, After: walk.After, Through: own.Next, Digest: own.Digest})
+	if err != nil {
+		return err
+	}
+	if bytes.Equal(own.Digest, peer.Digest) {
+		peer.Entries = own.Entries
+	}
+	if walk.After = own.Next; peer.Next != "" {
+		walk.After = peer.Next
+	}
+	pairs := map[string][2]*messages.LinkEntry{}
+	for i, page := range []*messages.LinkPage{own, peer} {
+		for _, entry := range page.Entries {
+			if pair := pairs[entry.Path]; walk.After == "" || entry.Path <= walk.After {
+				pair[i] = entry
+				pairs[entry.Path] = pair
+			}
+		}
+	}
+	var unequal []string
+	for _, path := range slices.Sorted(maps.Keys(pairs)) {
+		pair := pairs[path]
+		walk.CheckedFiles++
+		walk.CheckedBytes += max(pair[0].GetRow().GetSizeBytes(), pair[1].GetRow().GetSizeBytes())
+		if !link.Equal(pair[0], pair[1]) {
+			unequal = append(unequal, path)
+		}
+	}
+	if walk.After == "" {
+		walk.EndedUnixMs = max(own.Site.NowUnixMs, 1)
+	}
+	if len(unequal) == 0 {
+		return nil
+	}
+	return s.repair(ctx, walk, unequal)
+}
+
+// repair queues each path in the cluster that has its newer state. It reads the paths again, now with their tombstones,
+// and this cluster twice, so that a change on its way is not counted as a difference.
+func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []string) error {
+	var reads [3]*messages.LinkPage
+	for i := range reads {
+		var err error
+		if reads[i], err = s.ends[i%2].query(ctx, &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: paths}); err != nil {
+			return err
+		}
+	}
+	var found [2][]*messages.LinkEntry
+	for p, path := range paths {
+		before, pair := reads[0].Entries[p], [2]*messages.LinkEntry{reads[2].Entries[p], reads[1].Entries[p]}
+		if link.Equal(pair[0], pair[1]) {
+			continue
+		}
+		sent := false
+		for i, e := range s.ends {
+			if link.Sends(reads[2].Link, e.cluster, pair[i], pair[1-i]) {
+				found[i], sent = append(found[i], &messages.LinkEntry{Path: path}), true
+			}
+		}
+		if proto.Equal(before, pair[0]) && pair[0].Pending == nil && pair[1].Pending == nil {
+			if walk.Differences++; !sent && !pair[0].Lost && !pair[1].Lost {
+				walk.OnlyInTarget++
+			}
+		}
+	}
+	for i, entries := range found {
+		if len(entries) == 0 {
+			continue
+		}
+		enqueue := &messages.ChangeLink_Enqueue{Enqueue: &messages.LinkEntries{Entries: entries}}
+		if err := s.ends[i].change(ctx, &messages.ChangeLink{Kind: enqueue}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measure adds up this cluster's files in a scope.
+func (s *Service) measure(ctx context.Context, scope *messages.LinkScope) (*messages.LinkBacklog, error) {
+	total := &messages.LinkBacklog{}
+	for _, prefix := range scope.Prefixes {
+		err := s.eachFile(ctx, scope.Tenant, prefix, func(f *messages.ListedFile) {
+			if link.Covers(scope, scope.Tenant, f.Path) {
+				total.Files++
+				total.Bytes += f.Row.SizeBytes
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return total, nil
+}
+
+// eachFile visits this cluster's files below a prefix in byte order.
+func (s *Service) eachFile(ctx context.Context, tenant, prefix string, visit func(*messages.ListedFile)) error {
+	for after, more := "", true; more; more = after != "" {
+		page, err := s.cfg.Cluster.List(ctx, &messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Prefix: prefix, After: after})
+		if err != nil {
+			return err
+		}
+		for _, f := range page.Files {
+			visit(f)
+		}
+		after = page.Next
+	}
+	return nil
+}

@@ -1,0 +1,203 @@
+package catalog
+
+import (
+	"cmp"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/messages"
+)
+
+// dispatchLinked is dispatch with what links add to it: a client's change of a linked path is refused in a target, and
+// otherwise stamped and queued. The rules of files know nothing of links.
+func (c *Catalog) dispatchLinked(e entry) *messages.CommandResult {
+	file := cmp.Or(e.cmd.GetPutFile().GetFile(), e.cmd.GetCommitUpload().GetFile(), e.cmd.GetComposeFile().GetFile())
+	if file.GetLinkStamp() != nil {
+		return c.receiveFile(e, file)
+	}
+	if len(c.links) == 0 {
+		return c.dispatch(e)
+	}
+	var before []*messages.LinkEntry
+	tenant, paths := c.pathsOf(e.cmd, file)
+	for _, path := range paths {
+		switch l := c.linkOver(tenant, path); {
+		case l == nil:
+		case link.Writable(l.row):
+			before = append(before, c.linkEntry(l, path))
+		case l.row.Terms.Role.Switching:
+			return refuse("link_switching", "link", l.row.Scope.Name)
+		default:
+			return refuse("link_target", "link", l.row.Scope.Name)
+		}
+	}
+	res := c.dispatch(e)
+	for _, old := range before {
+		if row := c.fileAt(fileKey(tenant, old.Path)); row.GetVersion() != old.Row.GetVersion() || !proto.Equal(row, old.Row) {
+			c.noteChange(e, c.linkOver(tenant, old.Path), old, row, keepsContent(e.cmd, file, old.Row))
+		}
+	}
+	return res
+}
+
+// pathsOf returns the paths whose current file a command may change. The target of a move comes first, so that it is
+// sent while the other cluster still has the content at the source.
+func (c *Catalog) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (tenant string, paths []string) {
+	switch k := cmd.Kind.(type) {
+	case *messages.Command_DeleteFile:
+		return k.DeleteFile.GetTenant(), []string{k.DeleteFile.GetPath()}
+	case *messages.Command_MoveFile:
+		return k.MoveFile.GetTenant(), []string{k.MoveFile.GetTo(), k.MoveFile.GetFrom()}
+	case *messages.Command_ChangeVersion:
+		tenant, path := k.ChangeVersion.GetTenant(), k.ChangeVersion.GetPath()
+		row := c.Version(tenant, path, k.ChangeVersion.GetVersionId())
+		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE && row.VersionID() != c.Newest(tenant, path).VersionID() {
+			return "", nil // each cluster has a history of its own
+		}
+		return tenant, []string{path}
+	}
+	paths = []string{file.GetPath()}
+	for _, part := range cmd.GetComposeFile().GetParts() {
+		if path := cmd.GetComposeFile().Directory + "/" + part.GetName(); path != paths[0] {
+			paths = append(paths, path)
+		}
+	}
+	return file.GetTenant(), paths
+}
+
+// keepsContent reports whether a write gives a file only another tier or other attributes.
+func keepsContent(cmd *messages.Command, file *messages.FileAttributes, old *messages.FileRow) bool {
+	compose := cmd.GetComposeFile()
+	return file != nil && sameContent(file, old) ||
+		len(compose.GetParts()) == 1 && compose.Directory+"/"+compose.Parts[0].GetName() == file.GetPath()
+}
+
+// noteChange stamps and queues a local change of a path. row is its new file, or nil.
+func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *messages.FileRow, sameBytes bool) {
+	if row != nil && sameBytes {
+		row.LinkStamp = old.Row.GetLinkStamp()
+	}
+	c.stampPath(e, l, old.Path, row, link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs))
+	p := &messages.LinkPending{SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: row.GetSizeBytes()}
+	if move := e.cmd.GetMoveFile(); move != nil && row != nil {
+		p.MovedFrom = move.From
+	}
+	if earlier := c.dequeue(l, old.Path); earlier != nil {
+		p.SinceUnixMs = earlier.SinceUnixMs // or a file that changes all the time would hide its lag
+	}
+	l.row.Changes++
+	p.Change = l.row.Changes
+	c.enqueue(l, old.Path, p)
+}
+
+// stampPath gives a new local stamp to the file of a path, or to its deletion if row is nil.
+func (c *Catalog) stampPath(e entry, l *linkEnd, path string, row *messages.FileRow, stamp *messages.LinkStamp) {
+	if row != nil {
+		stamp.Content = cmp.Or(row.LinkStamp.GetContent(), scramble(stamp.Origin+e.index)^xxhash.Sum64String(path))
+		row.LinkStamp = stamp
+		c.setRow(fileKey(l.row.Scope.Tenant, path), row)
+	}
+	c.noteStamp(l, path, stamp, row == nil)
+}
+
+// noteStamp advances a link's clock to the newest stamp of a path, and sets or removes the path's tombstone.
+func (c *Catalog) noteStamp(l *linkEnd, path string, stamp *messages.LinkStamp, deleted bool) {
+	l.row.ClockUs = max(l.row.ClockUs, stamp.TimeUs)
+	c.touch(l)
+	if deleted {
+		c.setRow(l.tombstoneKey(path), &messages.FileRow{LinkStamp: stamp, AgesFromMs: c.agesFrom()})
+	} else {
+		c.remove(l.tombstoneKey(path))
+	}
+}
+
+// linkEntry returns the state of a path, without its pending row.
+func (c *Catalog) linkEntry(l *linkEnd, path string) *messages.LinkEntry {
+	row := c.fileAt(fileKey(l.row.Scope.Tenant, path))
+	if row == nil {
+		return &messages.LinkEntry{Path: path, Stamp: c.fileAt(l.tombstoneKey(path)).GetLinkStamp()}
+	}
+	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.lostSince(0, row.Extents, row.Manifest) != 0}
+	if row.LinkStamp.GetLink() == l.row.Scope.Id {
+		state.Stamp = row.LinkStamp
+	}
+	return state
+}
+
+func (c *Catalog) pendingAt(l *linkEnd, path string) *messages.LinkPending {
+	key := l.pendingKey(path)
+	value, ok := c.ix.Get(key)
+	if !ok {
+		return nil
+	}
+	p := &messages.LinkPending{}
+	c.decode(key, value, p)
+	return p
+}
+
+func (c *Catalog) enqueue(l *linkEnd, path string, p *messages.LinkPending) {
+	c.setRow(l.pendingKey(path), p)
+	c.set(l.queueKey(p), path)
+	l.row.Queues[p.Queue].Files++
+	l.row.Queues[p.Queue].Bytes += p.Bytes
+	c.touch(l)
+}
+
+// dequeue removes and returns the pending row of a path, or nil.
+func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
+	p := c.pendingAt(l, path)
+	if p != nil {
+		c.remove(l.pendingKey(path))
+		c.remove(l.queueKey(p))
+		l.row.Queues[p.Queue].Files--
+		l.row.Queues[p.Queue].Bytes -= p.Bytes
+		c.touch(l)
+	}
+	return p
+}
+
+// enqueueFound queues paths on which a walk found a difference. A file from before the link is stamped with the time at
+// which it was modified, in an epoch before the first, so every change since then wins against it.
+func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry) *messages.CommandResult {
+	if refused := c.checkEntries(l, found); refused != nil {
+		return refused
+	}
+	for _, f := range found {
+		state := c.linkEntry(l, f.Path)
+		if state.Row == nil && state.Stamp == nil || c.pendingAt(l, f.Path) != nil {
+			continue
+		}
+		if state.Stamp == nil {
+			stamp := &messages.LinkStamp{Link: l.row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin()}
+			c.stampPath(e, l, f.Path, state.Row, stamp)
+		}
+		l.row.Changes++
+		c.enqueue(l, f.Path, &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, Change: l.row.Changes, Bytes: state.Row.GetSizeBytes()})
+	}
+	return &messages.CommandResult{Version: e.index}
+}
+
+// applyAcks removes the paths that were sent from their queues, unless they have changed since they were read. It moves
+// the others to the queue that their ack names.
+func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messages.CommandResult {
+	for i, ack := range acks.GetAcks() {
+		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" || !validText(ack.GetReason(), link.MaxReasonBytes) {
+			return refuse("bad_field", "field", "acks")
+		}
+	}
+	for _, ack := range acks.GetAcks() {
+		p := c.dequeue(l, ack.GetPath())
+		switch {
+		case p == nil, ack.Sent && p.Change == ack.Change:
+			continue
+		case ack.Sent:
+			p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs)
+		case p.Change == ack.Change || ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0:
+			p.Queue, p.Reason = ack.Queue, ack.Reason
+		}
+		c.enqueue(l, ack.Path, p)
+	}
+	return &messages.CommandResult{Version: e.index}
+}

@@ -1,0 +1,143 @@
+package catalog
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/messages"
+)
+
+// maxCountedConflicts bounds the work of counting the conflicts of a link.
+const maxCountedConflicts = 10_000
+
+// ReadLink answers a query about a link. now is the master's wall clock in unix milliseconds. It returns not_found if
+// there is no such link, and invalid_argument for paths outside of it.
+func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64) (*messages.LinkPage, error) {
+	site := &messages.LinkSite{
+		Cluster: c.cluster.GetClusterId(), Generation: c.cluster.GetGeneration(), Origin: c.linkOrigin(), NowUnixMs: now, SentUntilUnixMs: now,
+	}
+	page := &messages.LinkPage{Site: site}
+	if q.GetOf() == messages.LinkQuery_NAMES {
+		for _, l := range c.links {
+			page.Names = append(page.Names, l.row.Scope.Name)
+		}
+		return page, nil
+	}
+	l := c.linkNamed(ref)
+	if l == nil {
+		return nil, refuse("no_link").Err("link")
+	}
+	page.Link = proto.CloneOf(l.row)
+	site.Queues, site.Changes = page.Link.Queues, l.row.Changes
+	for queue := range site.Queues {
+		c.ascend(l.queuePrefix(messages.LinkQueue(queue)), func(rest, _ string) bool {
+			since, _ := parseHex(rest[:16], 16)
+			site.SentUntilUnixMs = min(site.SentUntilUnixMs, int64(since))
+			return false
+		})
+	}
+	switch q.GetOf() {
+	case messages.LinkQuery_QUEUE:
+		c.readQueue(l, q, page)
+	case messages.LinkQuery_FILES:
+		c.readLinkedFiles(l, q, page)
+	case messages.LinkQuery_PATHS, messages.LinkQuery_CONTENT:
+		return page, c.readLinkedPaths(l, q, page)
+	default:
+		c.ascend(fileKey(l.row.Scope.Tenant, link.ConflictsDir(l.row.Scope.Name)), func(string, string) bool {
+			site.Conflicts++
+			return site.Conflicts < maxCountedConflicts
+		})
+	}
+	return page, nil
+}
+
+// readQueue fills a page with the oldest entries of a queue.
+func (c *Catalog) readQueue(l *linkEnd, q *messages.LinkQuery, page *messages.LinkPage) {
+	prefix, after := l.queuePrefix(q.Queue), q.After
+	limit, size, content := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries)), 0, uint64(0)
+	for {
+		key, path := c.seek(prefix + after + "\x00")
+		if !strings.HasPrefix(key, prefix) {
+			return
+		}
+		if len(page.Entries) == limit || size >= link.MaxPageBytes || q.MostBytes != 0 && content >= q.MostBytes {
+			page.Next = after
+			return
+		}
+		state := link.Portable(c.linkEntry(l, path))
+		state.Pending, after = c.pendingAt(l, path), key[len(prefix):]
+		page.Entries = append(page.Entries, state)
+		size += proto.Size(state)
+		content += state.Pending.Bytes
+	}
+}
+
+func (c *Catalog) readLinkedPaths(l *linkEnd, q *messages.LinkQuery, page *messages.LinkPage) error {
+	for i, path := range q.Paths {
+		if i >= link.MaxEntries || !link.Covers(l.row.Scope, l.row.Scope.Tenant, path) {
+			return refuse("bad_field", "field", "paths").Err("link")
+		}
+		state := c.linkEntry(l, path)
+		if q.Of == messages.LinkQuery_PATHS {
+			brief(state).Pending = c.pendingAt(l, path)
+		}
+		page.Entries = append(page.Entries, state)
+	}
+	return nil
+}
+
+// brief removes all but the size from the row of an entry.
+func brief(state *messages.LinkEntry) *messages.LinkEntry {
+	if state.Row != nil {
+		state.Row = &messages.FileRow{SizeBytes: state.Row.SizeBytes}
+	}
+	return state
+}
+
+// readLinkedFiles fills half a page with files, so that the differences of two such pages fit into one. Two clusters
+// get the same digest exactly if all these files are link.Equal.
+func (c *Catalog) readLinkedFiles(l *linkEnd, q *messages.LinkQuery, page *messages.LinkPage) {
+	var digest multiset
+	for after, size := q.After, 0; ; {
+		path := c.nextLinkedFile(l.row.Scope, after+"\x00")
+		if path == "" || q.Through != "" && path > q.Through {
+			break
+		}
+		if len(page.Entries) == link.MaxEntries/2 || size >= link.MaxPageBytes/2 {
+			page.Next = after
+			break
+		}
+		state := brief(c.linkEntry(l, path))
+		digest.add(path, fmt.Sprint(state.Stamp.GetTimeUs(), cmp.Or(state.Stamp.GetOrigin(), page.Site.Origin), state.Lost))
+		page.Entries, after = append(page.Entries, state), path
+		size += proto.Size(state)
+	}
+	if page.Digest = digest.bytes(); bytes.Equal(page.Digest, q.Digest) {
+		page.Entries = nil
+	}
+}
+
+// nextLinkedFile returns the first path of a file in a scope that is at least from, or "".
+func (c *Catalog) nextLinkedFile(scope *messages.LinkScope, from string) string {
+	for _, prefix := range scope.Prefixes {
+		for from < pastDirectory(prefix) {
+			key, _ := c.seek(fileKey(scope.Tenant, max(from, prefix)))
+			if !strings.HasPrefix(key, fileKey(scope.Tenant, prefix)) {
+				break
+			}
+			path := key[len(fileKey(scope.Tenant, "")):]
+			dir := link.Excluded(path)
+			if dir == "" {
+				return path
+			}
+			from = pastDirectory(dir)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,128 @@
+package catalog
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// receiveFile applies a write that brings a change of the other cluster. An outdated one succeeds and changes nothing.
+func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.CommandResult {
+	l := c.linkOver(file.Tenant, file.Path)
+	if l == nil || !link.ValidStamp(file.LinkStamp, l.row.Scope.Id) {
+		return refuse("no_link")
+	}
+	local := c.linkEntry(l, file.Path)
+	if !link.Replaces(file.LinkStamp, local) {
+		return &messages.CommandResult{Version: e.index}
+	}
+	incoming := &messages.LinkEntry{Stamp: file.LinkStamp, Row: &messages.FileRow{SizeBytes: file.SizeBytes, Crc32C: file.Crc32C}}
+	charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes)
+	if e.cmd.GetComposeFile() != nil {
+		charge = 0 // its parts count already
+	}
+	if refused := c.checkRoom(l, incoming, local, charge); refused != nil {
+		return refused
+	}
+	res := c.dispatch(e)
+	if res.GetCode() == "" {
+		c.received(e, l, incoming, local, extraManifest(e, 0))
+	}
+	return res
+}
+
+// extraManifest returns the id of the n-th further manifest that a log entry creates. n is below 2*link.MaxEntries.
+func extraManifest(e entry, n int) uint64 { return 1<<63 | e.index<<12 | uint64(n) }
+
+// checkRoom refuses an incoming change that does not fit the quota, together with the file that it must keep.
+func (c *Catalog) checkRoom(l *linkEnd, incoming, local *messages.LinkEntry, charge int64) *messages.CommandResult {
+	if link.Conflicts(incoming, local) {
+		charge += quota.Charged(local.Row)
+	}
+	return c.checkQuota(l.row.Scope.Tenant, charge-c.freedBy(l.row.Scope.Tenant, local.Path, local.Row))
+}
+
+// received completes an incoming change that has replaced the local state. It keeps the loser of a conflict, whose
+// manifest is still there because garbage is swept at the end of the entry. The change is not queued, so nothing goes
+// back to the cluster that it came from.
+func (c *Catalog) received(e entry, l *linkEnd, incoming, local *messages.LinkEntry, manifest uint64) {
+	if link.Conflicts(incoming, local) {
+		tenant, path := l.row.Scope.Tenant, link.ConflictPath(l.row.Scope.Name, local.Path, e.index)
+		renew(local.Row, e.index)
+		c.share(local.Row, manifest)
+		c.addVersion(e, tenant, path, c.fileAt(fileKey(tenant, path)), local.Row)
+	}
+	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
+	c.dequeue(l, local.Path)
+}
+
+// checkEntries refuses entries whose paths are outside of a link, or repeat.
+func (c *Catalog) checkEntries(l *linkEnd, entries []*messages.LinkEntry) *messages.CommandResult {
+	scope, seen := l.row.Scope, make(map[string]bool, len(entries))
+	for i, in := range entries {
+		path := in.GetPath()
+		if i >= link.MaxEntries || seen[path] || c.checkName(scope.Tenant, path) != nil || !link.Covers(scope, scope.Tenant, path) {
+			return refuse("bad_field", "field", "entries")
+		}
+		seen[path] = true
+	}
+	return nil
+}
+
+// applyOffer applies the changes of the other cluster that need no content from it, and says which ones do.
+func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry) *messages.CommandResult {
+	if refused := c.checkEntries(l, entries); refused != nil {
+		return refused
+	}
+	for _, in := range entries {
+		if !link.ValidStamp(in.Stamp, l.row.Scope.Id) || in.Row != nil && c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
+			return refuse("bad_field", "field", "entries")
+		}
+	}
+	res := &messages.CommandResult{Version: e.index, Verdicts: make([]byte, len(entries))}
+	for _, files := range []bool{true, false} { // a moved file is found at its old path before that is deleted
+		for i, in := range entries {
+			if (in.Row != nil) == files {
+				res.Verdicts[i] = byte(c.applyOffered(e, l, in, i))
+			}
+		}
+	}
+	return res
+}
+
+// applyOffered applies the n-th entry of an offer, if it can.
+func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n int) messages.LinkVerdict {
+	tenant, local := l.row.Scope.Tenant, c.linkEntry(l, in.Path)
+	if !link.Replaces(in.Stamp, local) {
+		return messages.LinkVerdict_LINK_DONE
+	}
+	source := local
+	if from := in.Pending.GetMovedFrom(); !link.HasContent(local.Row, in) && link.Covers(l.row.Scope, tenant, from) {
+		source = c.linkEntry(l, from)
+	}
+	var charge int64
+	switch has := !source.Lost && link.HasContent(source.Row, in); {
+	case in.Row == nil:
+	case has && source.Row.Tier == in.Row.Tier:
+		charge = quota.Charge(c.cluster, in.Row.Tier, in.Row.SizeBytes)
+	case has && source == local:
+		return messages.LinkVerdict_LINK_REUSE
+	default:
+		return messages.LinkVerdict_LINK_SEND
+	}
+	if c.checkRoom(l, in, local, charge) != nil {
+		return messages.LinkVerdict_LINK_NO_QUOTA
+	}
+	if in.Row == nil {
+		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path}) // without a file, only the tombstone is left
+	} else {
+		row := c.newRow(e, link.Attributes(tenant, in))
+		row.Extents, row.Manifest, row.ManifestExtents = source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
+		c.share(row, extraManifest(e, 2*n))
+		c.addVersion(e, tenant, in.Path, proto.CloneOf(local.Row), row)
+	}
+	c.received(e, l, in, local, extraManifest(e, 2*n+1))
+	return messages.LinkVerdict_LINK_DONE
+}

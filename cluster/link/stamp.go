@@ -1,0 +1,123 @@
+package link
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"tiercel/messages"
+)
+
+const (
+	// maxSeen bounds LinkStamp.seen. A change that has dropped out of it is kept as a conflict, although it is none.
+	maxSeen = 8
+	// maxCount keeps the counters that a peer sends far from overflowing.
+	maxCount = 1 << 62
+)
+
+// Origin returns the origin of the changes that a cluster makes under its present master. A cluster that has forgotten
+// changes has a new master, so what it writes then never claims to know them.
+func Origin(c *messages.ClusterRow) uint64 {
+	return xxhash.Sum64(fmt.Appendln(nil, c.GetClusterId(), c.GetGeneration(), c.GetTerm(), c.GetMasterSinceUnixMs()))
+}
+
+// Compare orders two changes of a path; the greater one wins in both clusters. A nil stamp is the lowest.
+func Compare(a, b *messages.LinkStamp) int {
+	return cmp.Or(
+		cmp.Compare(a.GetEpoch(), b.GetEpoch()),
+		cmp.Compare(a.GetTimeUs(), b.GetTimeUs()),
+		cmp.Compare(a.GetOrigin(), b.GetOrigin()),
+	)
+}
+
+// Next returns the stamp of a local change that replaces another, which may be nil. It is greater than that one
+// whatever the clocks show (hybrid logical clock: Kulkarni et al., "Logical Physical Clocks", 2014).
+func Next(row *messages.LinkRow, replaced *messages.LinkStamp, origin uint64, unixMs int64) *messages.LinkStamp {
+	stamp := &messages.LinkStamp{
+		Link: row.Scope.Id, Epoch: max(row.Terms.Role.Epoch, replaced.GetEpoch()), Origin: origin,
+		TimeUs: max(Micros(unixMs), row.ClockUs+1),
+	}
+	if replaced != nil {
+		seen := append([]*messages.LinkStamp_Seen{{Origin: replaced.Origin, TimeUs: replaced.TimeUs}}, replaced.Seen...)
+		seen = slices.DeleteFunc(seen, func(s *messages.LinkStamp_Seen) bool { return s.Origin == origin })
+		stamp.Seen = seen[:min(len(seen), maxSeen)]
+	}
+	return stamp
+}
+
+// Micros returns the time of a stamp for a wall clock, which may show anything.
+func Micros(unixMs int64) uint64 { return uint64(min(max(unixMs, 1), 1<<50)) * 1000 }
+
+// Knew reports whether a change was made with knowledge of an older one, which may be nil.
+func Knew(newer, older *messages.LinkStamp) bool {
+	return older != nil && (newer.Origin == older.Origin || slices.ContainsFunc(newer.Seen, func(s *messages.LinkStamp_Seen) bool {
+		return s.Origin == older.Origin && s.TimeUs >= older.TimeUs
+	}))
+}
+
+// ValidStamp reports whether a stamp from the other cluster can be stored.
+func ValidStamp(s *messages.LinkStamp, link uint64) bool {
+	return s.GetLink() == link && s.GetTimeUs() != 0 && max(s.TimeUs, s.Epoch) < maxCount && len(s.Seen) <= maxSeen
+}
+
+// Replaces reports whether a change of the other cluster takes the place of the local state of its path.
+func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
+	order := Compare(incoming, local.Stamp)
+	return order > 0 || order == 0 && local.Lost
+}
+
+// Conflicts reports whether a change replaces a local file that it did not know of, and that has other content. The
+// file must be kept.
+func Conflicts(incoming, local *messages.LinkEntry) bool {
+	return local.Row != nil && !Knew(incoming.Stamp, local.Stamp) && !sameChecksum(incoming.Row, local.Row)
+}
+
+// HasContent reports whether a local file, which may be nil, has the bytes of an incoming one.
+func HasContent(local *messages.FileRow, incoming *messages.LinkEntry) bool {
+	content := local.GetLinkStamp().GetContent()
+	return content != 0 && content == incoming.Stamp.GetContent() && sameChecksum(local, incoming.Row)
+}
+
+func sameChecksum(a, b *messages.FileRow) bool {
+	return a != nil && b != nil && a.SizeBytes == b.SizeBytes && a.Crc32C == b.Crc32C
+}
+
+// Equal reports whether two clusters have the same state of a path. A deletion equals a path that never had a file.
+func Equal(a, b *messages.LinkEntry) bool {
+	if a.GetRow() == nil || b.GetRow() == nil {
+		return a.GetRow() == nil && b.GetRow() == nil
+	}
+	return a.Stamp != nil && Compare(a.Stamp, b.Stamp) == 0 && a.Lost == b.Lost
+}
+
+// Sends reports whether a cluster queues a path on which a walk found a difference. Only a file or a tombstone is sent,
+// so absence never deletes. A file that the target of a one-way link had before the link stays where it is.
+func Sends(row *messages.LinkRow, cluster string, own, other *messages.LinkEntry) bool {
+	if own.Stamp != nil {
+		return !own.Lost && Replaces(own.Stamp, other)
+	}
+	return own.Row != nil && other.Stamp == nil && (row.Scope.TwoWay || cluster == row.Scope.Founder || cluster == row.Terms.Role.Source)
+}
+
+// Attributes returns the write that stores the file of an entry in the other cluster.
+func Attributes(tenant string, in *messages.LinkEntry) *messages.FileAttributes {
+	row := in.Row
+	return &messages.FileAttributes{
+		Tenant: tenant, Path: in.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType, Meta: row.Meta,
+		SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs, LinkStamp: in.Stamp,
+	}
+}
+
+// Portable returns an entry without what only its own cluster can use, such as the extents of its file.
+func Portable(e *messages.LinkEntry) *messages.LinkEntry {
+	out := &messages.LinkEntry{Path: e.Path, Stamp: e.Stamp, Lost: e.Lost, Pending: e.Pending}
+	if row := e.Row; row != nil {
+		out.Row = &messages.FileRow{
+			Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType, Meta: row.Meta,
+			SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs,
+		}
+	}
+	return out
+}

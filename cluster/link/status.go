@@ -1,0 +1,126 @@
+package link
+
+import (
+	"cmp"
+	"time"
+
+	"tiercel/messages"
+)
+
+// The states of a link. The first that applies is shown.
+const (
+	StatePaused       = "paused"
+	StateDisconnected = "disconnected"
+	StateSwitching    = "switching"
+	StateHeld         = "held"    // some files cannot be sent; the others are
+	StateCopying      = "copying" // the first copy is not complete
+	StateSyncing      = "syncing" // changes are on their way
+	StateComparing    = "comparing"
+	StateInSync       = "in_sync"
+)
+
+// The roles of a cluster in a link.
+const (
+	RoleSource = "source"
+	RoleTarget = "target"
+	RolePeer   = "peer" // of a two-way link
+)
+
+const (
+	// ReportEvery is the longest pause between two reports of a link that is connected.
+	ReportEvery = 3 * time.Second
+	// silentAfter is the age of its report at which a link counts as disconnected.
+	silentAfter = 10 * time.Second
+)
+
+// Backlog returns what the sites have not sent yet, in all queues.
+func Backlog(sites ...*messages.LinkSite) *messages.LinkBacklog {
+	sum := &messages.LinkBacklog{}
+	for _, site := range sites {
+		for _, q := range site.GetQueues() {
+			sum.Files += q.Files
+			sum.Bytes += q.Bytes
+		}
+	}
+	return sum
+}
+
+// Queued returns the size of one queue of a site, which may be nil.
+func Queued(site *messages.LinkSite, queue messages.LinkQueue) *messages.LinkBacklog {
+	if int(queue) >= len(site.GetQueues()) {
+		return &messages.LinkBacklog{}
+	}
+	return site.Queues[queue]
+}
+
+// Status describes a link from a cluster's own end and from the report in its row. Each duration is measured on one
+// clock, so the clocks of the clusters need not agree.
+func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus {
+	peer, walk := row.Report.Peer, row.Report.Walk
+	s := &messages.LinkStatus{
+		Link: row, Role: RolePeer, Error: row.Report.Error, Backlog: Backlog(own, peer), Conflicts: own.Conflicts + peer.GetConflicts(),
+		Held:      Queued(own, messages.LinkQueue_LINK_HELD).Files + Queued(peer, messages.LinkQueue_LINK_HELD).Files,
+		Comparing: walk.GetEndedUnixMs() == 0 || NextWalk(walk, row.Terms, own, peer) != nil,
+	}
+	age := own.NowUnixMs - row.Report.AtUnixMs
+	if s.Error == "" && max(age, -age) > silentAfter.Milliseconds() {
+		s.Error = "there has been no contact with the other cluster for " + (time.Duration(max(age, -age)/1000) * time.Second).String()
+	}
+	outgoing, incoming := own.NowUnixMs-own.SentUntilUnixMs, peer.GetNowUnixMs()-peer.GetSentUntilUnixMs()
+	if s.Error != "" { // it may have taken writes since
+		incoming += age
+	}
+	lag := max(outgoing, incoming)
+	switch s.CompleteUntilUnixMs = min(own.SentUntilUnixMs, peer.GetSentUntilUnixMs()); {
+	case row.Scope.TwoWay:
+	case row.Terms.Role.Source == own.Cluster:
+		s.Role, s.CompleteUntilUnixMs, lag = RoleSource, own.SentUntilUnixMs, outgoing
+	default:
+		s.Role, s.CompleteUntilUnixMs, lag = RoleTarget, peer.GetSentUntilUnixMs(), incoming
+	}
+	if !sameGenerations(walk, own, peer) || walk.First && walk.EndedUnixMs == 0 {
+		s.CompleteUntilUnixMs = 0
+	}
+	s.CopyTotalBytes = max(walk.GetTotalBytes(), walk.GetCheckedBytes())
+	s.CopyDoneBytes = s.CopyTotalBytes
+	if s.CompleteUntilUnixMs == 0 {
+		lag = copyProgress(s, own)
+	}
+	s.LagMs, s.State = uint64(max(lag, 0)), stateOf(s)
+	return s
+}
+
+// copyProgress sets the figures of a copy under way, and returns for how many milliseconds it has run.
+func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64) {
+	peer, walk := s.Link.Report.Peer, s.Link.Report.Walk
+	now := own.NowUnixMs // of the driver, which has dated the walk
+	if s.Link.Dial == nil {
+		now += peer.GetNowUnixMs() - s.Link.Report.AtUnixMs
+	}
+	elapsed = max(0, now-cmp.Or(walk.GetStartedUnixMs(), now))
+	s.CopyDoneBytes = walk.GetCheckedBytes() - min(walk.GetCheckedBytes(), s.Backlog.Bytes)
+	if s.CopyDoneBytes > 0 {
+		s.CopyEtaMs = uint64(min(1e15, float64(elapsed)*float64(s.CopyTotalBytes-s.CopyDoneBytes)/float64(s.CopyDoneBytes)))
+	}
+	return elapsed
+}
+
+func stateOf(s *messages.LinkStatus) string {
+	switch terms := s.Link.Terms; {
+	case terms.Settings.Paused:
+		return StatePaused
+	case s.Error != "":
+		return StateDisconnected
+	case terms.Role.Switching:
+		return StateSwitching
+	case s.Held > 0:
+		return StateHeld
+	case s.CompleteUntilUnixMs == 0:
+		return StateCopying
+	case s.Backlog.Files > 0:
+		return StateSyncing
+	case s.Comparing:
+		return StateComparing
+	}
+	return StateInSync
+}

@@ -1,0 +1,93 @@
+package link
+
+import (
+	"cmp"
+
+	"tiercel/messages"
+)
+
+// Merge returns the terms on which two clusters agree: the newer role and the newer settings. The order of its
+// arguments does not matter. b may lack either part.
+func Merge(a, b *messages.LinkTerms) *messages.LinkTerms {
+	merged := &messages.LinkTerms{Role: a.Role, Settings: a.Settings}
+	if x, y := a.Role, b.GetRole(); y != nil && cmp.Or(
+		cmp.Compare(x.Epoch, y.Epoch), compareFlags(x.Promoted, y.Promoted), compareFlags(y.Switching, x.Switching),
+		cmp.Compare(x.Source, y.Source), cmp.Compare(y.PromotedUntilUnixMs, x.PromotedUntilUnixMs),
+	) < 0 {
+		merged.Role = y
+	}
+	if x, y := a.Settings, b.GetSettings(); y != nil && cmp.Or(
+		cmp.Compare(x.Revision, y.Revision), compareFlags(x.Paused, y.Paused), cmp.Compare(x.Compares, y.Compares),
+		cmp.Compare(x.BytesPerSecond, y.BytesPerSecond),
+	) < 0 {
+		merged.Settings = y
+	}
+	return merged
+}
+
+func compareFlags(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// ValidTerms reports whether terms can be those of a link between two clusters. They may lack either part.
+func ValidTerms(t *messages.LinkTerms, one, other string) bool {
+	role := t.GetRole()
+	return (role == nil || role.Source == one || role.Source == other) && max(role.GetEpoch(), t.GetSettings().GetRevision()) < maxCount
+}
+
+// Writable reports whether the clients of the cluster that has this row may change the link's files.
+func Writable(row *messages.LinkRow) bool {
+	role := row.Terms.Role
+	return row.Scope.TwoWay || role.Source != row.Peer && !role.Switching
+}
+
+// HandOver returns the role that ends a switch, or nil if it cannot end yet. source is one read of the cluster that is
+// the source: it must have stopped taking writes, and have sent them all.
+func HandOver(source *messages.LinkPage, target *messages.LinkSite, walk *messages.LinkWalk) *messages.LinkRole {
+	role := source.Link.Terms.Role
+	if !role.Switching || role.Source != source.Site.Cluster || Backlog(source.Site).Files > 0 ||
+		walk.GetEndedUnixMs() == 0 || !sameMasters(walk, source.Site, target) {
+		return nil
+	}
+	return &messages.LinkRole{Epoch: role.Epoch + 1, Source: target.Cluster}
+}
+
+// NextWalk returns the walk that must begin now, or nil. A cluster may have forgotten changes whenever it has a new
+// master, so that is followed by a walk. A walk under way ends first, unless a cluster was recovered.
+func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *messages.LinkSite) *messages.LinkWalk {
+	first := !sameGenerations(last, own, peer)
+	newRole := last.GetEpoch() != terms.Role.Epoch && !terms.Role.Switching
+	if !first && (last.EndedUnixMs == 0 || sameMasters(last, own, peer) && !newRole && last.Compares == terms.Settings.Compares) {
+		return nil
+	}
+	walk := &messages.LinkWalk{First: first, Epoch: terms.Role.Epoch, Compares: terms.Settings.Compares, StartedUnixMs: own.NowUnixMs}
+	for _, s := range []*messages.LinkSite{own, peer} {
+		walk.Sites = append(walk.Sites, &messages.LinkSite{Cluster: s.GetCluster(), Generation: s.GetGeneration(), Origin: s.GetOrigin()})
+	}
+	return walk
+}
+
+func sameGenerations(walk *messages.LinkWalk, a, b *messages.LinkSite) bool {
+	x, y := then(walk, a), then(walk, b)
+	return x != nil && y != nil && x.Generation == a.GetGeneration() && y.Generation == b.GetGeneration()
+}
+
+func sameMasters(walk *messages.LinkWalk, a, b *messages.LinkSite) bool {
+	return then(walk, a).GetOrigin() == a.GetOrigin() && then(walk, b).GetOrigin() == b.GetOrigin()
+}
+
+// then returns a site as it was when a walk began, or nil.
+func then(walk *messages.LinkWalk, site *messages.LinkSite) *messages.LinkSite {
+	for _, s := range walk.GetSites() {
+		if s.Cluster == site.GetCluster() {
+			return s
+		}
+	}
+	return nil
+}
