@@ -1,0 +1,198 @@
+package catalog_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+var linkRef = &messages.LinkRef{Name: "dr"}
+
+func changeLink(change *messages.ChangeLink) *messages.Command {
+	change.Ref = linkRef
+	return &messages.Command{Kind: &messages.Command_ChangeLink{ChangeLink: change}}
+}
+
+func createLink(scope *messages.LinkScope, peer string) *messages.Command {
+	return changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Create{Create: &messages.LinkRow{Scope: scope, Peer: peer}}})
+}
+
+// linkedRigs returns the catalogs of the clusters "a" and "b", whose /m/ is linked. a is the source.
+func linkedRigs(t *testing.T, twoWay bool) (a, b *rig) {
+	site := func(own, peer string) *rig {
+		r, boot := emptyRig(t), bootstrap()
+		boot.GetBootstrap().ClusterId = own
+		r.mustDo(boot)
+		r.mustDo(createVolume(model.TierCritical, "n-1"))
+		r.mustDo(createLink(&messages.LinkScope{Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, TwoWay: twoWay, Founder: "a"}, peer))
+		return r
+	}
+	return site("a", "b"), site("b", "a")
+}
+
+// fresh reads the queue of new changes at a time.
+func (r *rig) fresh(now int64) *messages.LinkPage {
+	page, err := r.c.ReadLink(linkRef, &messages.LinkQuery{Of: messages.LinkQuery_QUEUE}, now)
+	require.NoError(r.t, err)
+	return page
+}
+
+func offer(entries ...*messages.LinkEntry) *messages.Command {
+	return changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: entries}}})
+}
+
+// incoming returns the write that brings the file of an entry, in pieces of 10 bytes.
+func (r *rig) incoming(in *messages.LinkEntry) *messages.Command {
+	return putFile(&messages.PutFile{File: link.Attributes("default", in), Extents: r.extents(1, bodies(int(in.Row.SizeBytes/10))...)})
+}
+
+// deliver does what the driver does with a page, and returns the paths whose content it had to send.
+func deliver(page *messages.LinkPage, from, to *rig) (sent []string) {
+	acks := &messages.LinkAcks{ReadUnixMs: page.Site.NowUnixMs}
+	for i, verdict := range to.mustDo(offer(page.Entries...)).Verdicts {
+		in := page.Entries[i]
+		if messages.LinkVerdict(verdict) != messages.LinkVerdict_LINK_DONE {
+			to.mustDo(to.incoming(in))
+			sent = append(sent, in.Path)
+		}
+		acks.Acks = append(acks.Acks, &messages.LinkAck{Path: in.Path, Change: in.Pending.Change, Sent: true})
+	}
+	from.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Ack{Ack: acks}}))
+	return sent
+}
+
+func ship(from, to *rig) (sent []string) { return deliver(from.fresh(1<<40), from, to) }
+
+// filesAndConflicts lists the files. The versions in the names of conflicts are left out.
+func (r *rig) filesAndConflicts() (entries []string) {
+	for _, entry := range r.listed(&messages.List{}) {
+		if name, rest, kept := strings.Cut(entry, "~"); kept {
+			entry = name + rest[strings.Index(rest, "="):]
+		}
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
+func TestLink_ATargetRefusesEveryChangeOfItsClients(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", 10))
+	ship(a, b)
+	part := b.part("p", 1)
+	for _, cmd := range []*messages.Command{
+		b.put("/m/new", 10), deleteFile("/m/f", nil), moveFile("/m/f", "/out", false), moveFile("/parts/p", "/m/in", false),
+		compose(file("/m/whole", 10), part), changeVersion(messages.ChangeVersion_DELETE, "/m/f", 0),
+	} {
+		assert.Contains(t, b.refuses(model.CodeConflict, cmd).Message, "target of the link dr")
+	}
+	assert.Empty(t, b.fresh(0).Entries, "nothing goes back")
+}
+
+func TestLink_AChangeDuringItsTransferStaysPending(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(dated(1000, a.put("/m/f", 10)))
+	a.mustDo(dated(2000, a.put("/m/f", 20)))
+	page := a.fresh(3000)
+	assert.EqualValues(t, 1000, page.Site.SentUntilUnixMs, "the first change that was not sent")
+	a.mustDo(dated(4000, a.put("/m/f", 30)))
+	deliver(page, a, b)
+	assert.EqualValues(t, 3000, a.fresh(5000).Site.SentUntilUnixMs)
+	ship(a, b)
+	assert.EqualValues(t, 5000, a.fresh(5000).Site.SentUntilUnixMs)
+	assert.Equal(t, []string{"/m/f=30"}, b.filesAndConflicts())
+}
+
+func TestLink_ALateWriteDoesNotUndoADeletion(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", 10))
+	late := b.incoming(a.fresh(0).Entries[0])
+	a.mustDo(deleteFile("/m/f", nil))
+	ship(a, b)
+	b.mustDo(late)
+	assert.Empty(t, b.filesAndConflicts())
+}
+
+func TestLink_MovesSendNoContentButOtherBytesOfTheSameChecksumDo(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	for _, name := range []string{"/m/x", "/m/y"} {
+		a.mustDo(a.put(name, bodies(70)...))
+	}
+	ship(a, b)
+	a.mustDo(moveFile("/m/x", "/m/x2", false))
+	a.mustDo(moveFile("/m/y", "/m/y2", false))
+	assert.Empty(t, ship(a, b))
+	assert.Equal(t, []string{"/m/x2=700", "/m/y2=700"}, b.filesAndConflicts())
+	a.mustDo(a.put("/m/x2", bodies(70)...))
+	assert.Equal(t, []string{"/m/x2"}, ship(a, b))
+}
+
+func TestLink_OnlyAChangeThatWasNotKnownIsKeptAsAConflict(t *testing.T) {
+	const year = 365 * 24 * 3_600_000
+	a, b := linkedRigs(t, true)
+	a.mustDo(dated(year, a.put("/m/known", 10)))
+	ship(a, b)
+	b.mustDo(dated(1, b.put("/m/known", 20))) // its clock is a year behind
+	b.mustDo(dated(1, b.put("/m/raced", bodies(70)...)))
+	a.mustDo(dated(2*year, a.put("/m/raced", bodies(80)...)))
+	ship(b, a)
+
+	b.limit(1000)
+	b.refuses(model.CodeQuotaExceeded, b.incoming(a.fresh(0).Entries[0])) // the loser needs room, too
+	b.limit(2000)
+	ship(a, b)
+	assert.Equal(t, []string{"/m/known=20", "/m/raced=800"}, a.filesAndConflicts())
+	assert.Equal(t, []string{"/lost+found/conflicts/dr/m/raced=700", "/m/known=20", "/m/raced=800"}, b.filesAndConflicts())
+}
+
+func TestLink_RefusesWhatIsNotItsOwn(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	stamp := &messages.LinkStamp{Link: 7, TimeUs: 1}
+	for _, entries := range [][]*messages.LinkEntry{
+		{{Path: "/other", Stamp: stamp}}, {{Path: "/m/../x", Stamp: stamp}}, {{Path: "/m/f"}}, {nil},
+		{{Path: "/m/f", Stamp: &messages.LinkStamp{Link: 8, TimeUs: 1}}}, {{Path: "/m/f", Stamp: stamp}, {Path: "/m/f", Stamp: stamp}},
+	} {
+		b.refuses(model.CodeInvalidArgument, offer(entries...))
+	}
+	b.refuses(model.CodeNotFound, b.incoming(&messages.LinkEntry{Path: "/other", Stamp: stamp, Row: &messages.FileRow{Tier: 1}}))
+	scope := &messages.LinkScope{Name: "all", Id: 9, Tenant: "default", Prefixes: []string{"/"}, Founder: "b"}
+	assert.Contains(t, a.refuses(model.CodeConflict, createLink(scope, "b")).Message, "one link only")
+	scope.Name = "dr"
+	a.refuses(model.CodeConflict, createLink(scope, "b")) // would make the source a target
+}
+
+func TestLink_LeavesOnlyItsFilesWhenItIsRemoved(t *testing.T) {
+	a, _ := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", 10))
+	a.mustDo(moveFile("/m/f", "/m/g", false))
+	a.pass(time.Minute)
+	require.Equal(t, 5, a.ix.count("e/"))
+	a.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Remove{Remove: true}}))
+	a.pass(time.Minute)
+	assert.Zero(t, a.ix.count("e/"))
+	assert.Zero(t, a.c.ExpireAfter())
+	assert.Equal(t, []string{"/m/g=10"}, a.filesAndConflicts())
+}
+
+func TestLink_ForgetsADeletionAfter90DaysIfItWasSent(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	for _, path := range []string{"/m/sent", "/m/pending"} {
+		ship(a, b)
+		a.mustDo(a.put(path, 10))
+		a.mustDo(deleteFile(path, nil))
+	}
+	for _, c := range []struct{ days, tombstones int }{{89, 2}, {3, 1}} {
+		for range c.days * 24 * 60 {
+			a.index++
+			_, _ = a.c.Apply(a.index, expire(time.Minute))
+		}
+		assert.Equal(t, c.tombstones, a.ix.count("e/0000000000000007d"))
+	}
+	assert.Empty(t, a.c.Verify())
+}
