@@ -2,6 +2,7 @@ package links
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -101,10 +102,19 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 		if link.Equal(pair[0], pair[1]) {
 			continue
 		}
+		// A change on its way keeps its age. In a first walk the other cluster may lack older ones, too.
+		var onItsWay [2]*messages.LinkPending
+		if !walk.First {
+			onItsWay = [2]*messages.LinkPending{cmp.Or(before.Pending, pair[0].Pending), pair[1].Pending}
+			if onItsWay[0] == nil && !proto.Equal(before, pair[0]) {
+				onItsWay[0] = &messages.LinkPending{SinceUnixMs: reads[0].Site.NowUnixMs}
+			}
+		}
 		sent := false
 		for i, e := range s.ends {
 			if link.Sends(reads[2].Link, e.cluster, pair[i], pair[1-i]) {
-				found[i], sent = append(found[i], &messages.LinkEntry{Path: path}), true
+				age := &messages.LinkPending{SinceUnixMs: onItsWay[i].GetSinceUnixMs()}
+				found[i], sent = append(found[i], &messages.LinkEntry{Path: path, Pending: age}), true
 			}
 		}
 		if proto.Equal(before, pair[0]) && pair[0].Pending == nil && pair[1].Pending == nil {

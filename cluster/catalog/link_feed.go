@@ -160,21 +160,30 @@ func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
 
 // enqueueFound queues paths on which a walk found a difference. A file from before the link is stamped with the time at
 // which it was modified, in an epoch before the first, so every change since then wins against it.
+//
+// A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets a
+// new change number: an ack that is under way may be about a change that the other cluster has forgotten.
 func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry) *messages.CommandResult {
 	if refused := c.checkEntries(l, found); refused != nil {
 		return refused
 	}
 	for _, f := range found {
 		state := c.linkEntry(l, f.Path)
-		if state.Row == nil && state.Stamp == nil || c.pendingAt(l, f.Path) != nil {
+		if state.Row == nil && state.Stamp == nil {
 			continue
 		}
 		if state.Stamp == nil {
 			stamp := &messages.LinkStamp{Link: l.row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin()}
 			c.stampPath(e, l, f.Path, state.Row, stamp)
 		}
+		since := max(f.Pending.GetSinceUnixMs(), 0)
+		p := c.dequeue(l, f.Path)
+		if p == nil {
+			p = &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: state.Row.GetSizeBytes()}
+		}
 		l.row.Changes++
-		c.enqueue(l, f.Path, &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, Change: l.row.Changes, Bytes: state.Row.GetSizeBytes()})
+		p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.row.Changes
+		c.enqueue(l, f.Path, p)
 	}
 	return &messages.CommandResult{Version: e.index}
 }
