@@ -19,6 +19,8 @@ SEED     ?= 1
 # make ci adds this many worlds. Their seed comes from the commit: each commit meets new worlds, and a run can be repeated.
 FRESH_SEEDS ?= 400
 CLUSTER_SEEDS ?= 80
+LINK_SEEDS ?= 100
+FRESH_LINK_SEEDS ?= 6
 FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 # Of the planted bugs make test tries one of sixty and make ci one of thirty, others for each commit.
 SOME_PLANTED := $(shell expr $(FRESH_SEED) % 60 + 1)/60
@@ -32,7 +34,7 @@ RELEASED    ?= 05beb3f5aa3b81fc47e2a5cfbd3196b0bd98e81a
 RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... ./httpapi ./clients/go
 
 .DEFAULT_GOAL := build
-.PHONY: run build test ci openapi golangci planted race race-if-possible drill-partitions sim sim-cluster sim-fresh drill-disks drill-upgrade python bench proto lint fuzz clean
+.PHONY: run build test ci openapi golangci planted race race-if-possible drill-partitions sim sim-cluster sim-links sim-fresh drill-disks drill-upgrade python bench proto lint fuzz clean
 
 run: build
 	./bin/tiercel server --data-dir $(DATA)
@@ -95,11 +97,16 @@ sim:
 sim-cluster:
 	TIERCEL_SEEDS=$(CLUSTER_SEEDS) TIERCEL_SEED=$(SEED) go test -count=1 -timeout 120m -run 'TestClusterSeeds' ./actors/simtest
 
+# Two clusters with a link between them.
+sim-links:
+	TIERCEL_LINK_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) go test -count=1 -timeout 120m -run 'TestLinkSeeds' ./actors/simtest
+
 sim-fresh:
 	@echo "fresh seed $(FRESH_SEED); repeat with: make sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)"
 	@$(MAKE) --no-print-directory sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)
 	@echo "clusters: repeat with: make sim-cluster SEED=$(FRESH_SEED) CLUSTER_SEEDS=$(CLUSTER_SEEDS)"
 	@$(MAKE) --no-print-directory sim-cluster SEED=$(FRESH_SEED)
+	@$(MAKE) --no-print-directory sim-links SEED=$(FRESH_SEED) LINK_SEEDS=$(FRESH_LINK_SEEDS)
 
 # Partitions of real processes by a packet filter, in a network namespace of its own;
 # it needs root and iptables.

@@ -63,7 +63,7 @@ func (s *story) addHost() *host {
 // addHostWith boots a new machine with the disk of another.
 func (s *story) addHostWith(disk *vfs.MemFS) *host {
 	h := &host{story: s, number: len(s.hosts) + 1}
-	h.name = model.NodeID(fmt.Sprintf("n-%d", h.number))
+	h.name = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number))
 	h.older = s.params.Upgrade && h.number <= s.params.Nodes
 	s.hosts = append(s.hosts, h)
 	h.node = s.world.AddNodeAt(s.freshAddress(), h.name, disk, 1, h.boot)
@@ -81,6 +81,9 @@ func (h *host) boot(rt runtime.Runtime) error {
 	h.data = data
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
 	_, err = actors.Start(rt, data, h.options(rt))
+	if err == nil && h.story.booted != nil {
+		return h.story.booted(h, rt)
+	}
 	return err
 }
 

@@ -52,6 +52,9 @@ type story struct {
 	clients []*sim.Node
 	random  *rand.Rand // for the disks' identities
 
+	prefix string                             // of the names of its nodes, if the world has another cluster
+	booted func(*host, runtime.Runtime) error // starts what a node runs beside its actors; may be nil
+
 	values   values
 	history  []operation
 	fired    map[string]int

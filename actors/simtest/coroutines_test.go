@@ -1,0 +1,149 @@
+package simtest
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// coroutines runs blocking code in one process of a simulated node. Only timers of that process resume a coroutine, so
+// it pauses and dies with its node. It implements links.Env and edge.Asker.
+type coroutines struct {
+	runtime.Host
+	pid      *actor.PID
+	all      []*coroutine
+	running  *coroutine
+	requests uint64
+	waiting  map[uint64]func(proto.Message) // by request
+}
+
+type coroutine struct {
+	resume func() (struct{}, bool)
+	stop   func()
+	yield  func(struct{}) bool
+	until  func() bool // what it waits for; nil if it runs or is about to
+}
+
+// stopped is the panic that unwinds a coroutine of a dead process.
+type stopped struct{}
+
+// timeless is the root of all contexts in coroutines. It never ends, but claims a deadline in the past, so that
+// context.WithTimeout starts no real timer below it.
+type timeless struct{ context.Context }
+
+func (timeless) Deadline() (time.Time, bool) { return time.Time{}, true }
+
+func newCoroutines(rt runtime.Runtime) (c *coroutines, err error) {
+	c = &coroutines{Host: rt.(runtime.Host), waiting: map[uint64]func(proto.Message){}}
+	c.pid, err = rt.SpawnRoot("coroutines", func() runtime.Actor { return c })
+	return c, err
+}
+
+func (c *coroutines) Go(f func()) (wait func()) {
+	co, done := &coroutine{}, false
+	co.resume, co.stop = iter.Pull(func(yield func(struct{}) bool) {
+		defer func() {
+			if r := recover(); r != nil && r != (stopped{}) {
+				panic(r)
+			}
+		}()
+		co.yield = yield
+		f()
+		done = true
+	})
+	c.all = append(c.all, co)
+	c.schedule(co)
+	return func() { c.await(func() bool { return done }) }
+}
+
+func (c *coroutines) schedule(co *coroutine) {
+	co.until = nil
+	c.after(0, func() {
+		c.running = co
+		if _, alive := co.resume(); !alive {
+			c.all = slices.DeleteFunc(c.all, func(other *coroutine) bool { return other == co })
+		}
+	})
+}
+
+// after calls f after d, and then wakes the coroutines whose conditions hold.
+func (c *coroutines) after(d time.Duration, f func()) (cancel func()) {
+	return c.StartTimer(d, func() {
+		f()
+		for _, co := range c.all {
+			if co.until != nil && co.until() {
+				c.schedule(co)
+			}
+		}
+	})
+}
+
+func (c *coroutines) await(until func() bool) {
+	for co := c.running; !until(); {
+		if co.until = until; !co.yield(struct{}{}) {
+			panic(stopped{})
+		}
+	}
+}
+
+// awaitFor waits until a condition holds, d has passed or ctx has ended. It reports whether the condition holds.
+func (c *coroutines) awaitFor(ctx context.Context, d time.Duration, until func() bool) bool {
+	late := false
+	cancel := c.after(d, func() { late = true })
+	c.await(func() bool { return late || ctx.Err() != nil || until() })
+	cancel()
+	return until()
+}
+
+// release frees the coroutines of a process that will not run again.
+func (c *coroutines) release() {
+	for _, co := range c.all {
+		co.stop()
+	}
+}
+
+func (c *coroutines) Sleep(ctx context.Context, d time.Duration) bool {
+	c.awaitFor(ctx, d, func() bool { return false })
+	return ctx.Err() == nil
+}
+
+func (c *coroutines) Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := c.after(d, cancel)
+	return ctx, func() { stop(); cancel() }
+}
+
+func (c *coroutines) Random() uint64 { return c.Rand() }
+
+// Ask waits a second longer than the budget of the request, as the edge does.
+func (c *coroutines) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (reply proto.Message, err error) {
+	c.requests++
+	header := msg.GetHeader()
+	header.Request = c.requests
+	c.waiting[header.Request] = func(m proto.Message) { reply = m }
+	defer delete(c.waiting, header.Request)
+	c.System().Root.Send(c.pid, outgoing{to: to, msg: msg})
+	if !c.awaitFor(ctx, time.Duration(header.BudgetMs)*time.Millisecond+time.Second, func() bool { return reply != nil }) {
+		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer to %T", msg)
+	}
+	return reply, nil
+}
+
+func (c *coroutines) Receive(ctx *runtime.Context, msg any) {
+	switch m := msg.(type) {
+	case outgoing:
+		ctx.Request(m.to, m.msg)
+	case messages.Headed:
+		if deliver := c.waiting[m.GetHeader().GetRequest()]; deliver != nil {
+			c.after(0, func() { deliver(m) })
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package simtest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// linkFaults happen to a site or to the line. Those that last end after d.
+var linkFaults = []struct {
+	name  string
+	nodes bool // the site's own clients may notice it
+	do    func(s *site, d time.Duration)
+}{
+	{"line cut", false, func(s *site, d time.Duration) { s.raise(&s.both.wan.cuts, d) }},
+	{"line is rough", false, func(s *site, d time.Duration) { s.raise(&s.both.wan.rough, 2*d) }},
+	{"master killed", true, func(s *site, _ time.Duration) { s.crash(s.masterOrAny(), false) }},
+	{"master paused", true, func(s *site, d time.Duration) { s.masterOrAny().node.Pause(d) }},
+	{"master cut off", true, func(s *site, _ time.Duration) { s.cutOff(s.masterOrAny()) }},
+	{"site loses power", true, func(s *site, _ time.Duration) { s.everybody(true) }},
+	{"quota", false, func(s *site, _ time.Duration) { s.start(func(n *siteNode) { n.setQuota(3 * hugeBytes) }) }},
+	{"switch", false, func(s *site, _ time.Duration) { s.operate("switched", (*siteNode).reverse) }},
+	{"promotion during a cut", false, func(s *site, d time.Duration) {
+		s.raise(&s.both.wan.cuts, d)
+		s.operate("promoted", (*siteNode).promote)
+	}},
+}
+
+func (s *site) raise(level *int, d time.Duration) {
+	*level++
+	s.world.At(d, func() { *level-- })
+}
+
+// operate starts an operator's request, and counts it if it succeeds.
+func (s *site) operate(what string, request func(*siteNode) error) {
+	s.start(func(n *siteNode) {
+		if request(n) == nil {
+			s.count(what)
+		}
+	})
+}
+
+// keepWriting lets clients make edits until the faults end, also while the site is a target.
+func (s *site) keepWriting() {
+	if !s.calm {
+		s.start(func(n *siteNode) { n.changeAny() })
+		s.world.At(s.duration(0, 400*time.Millisecond), s.keepWriting)
+	}
+}
+
+// suffer runs the world through a few faults.
+func (w *twoSites) suffer() {
+	random := w.world.Rand()
+	for range 1 + random.IntN(3) {
+		w.world.Run(w.a.duration(0, 3*time.Second))
+		s, fault := w.sites()[random.IntN(2)], linkFaults[random.IntN(len(linkFaults))]
+		s.troubled = s.troubled || fault.nodes
+		s.count(fault.name)
+		fault.do(s, s.duration(200*time.Millisecond, 6*time.Second))
+	}
+	w.world.Run(w.a.duration(0, 3*time.Second))
+}
+
+// playLink plays one seed to its end and checks it.
+func playLink(t *testing.T, seed uint64) *twoSites {
+	p := linkParams{seed: seed, twoWay: seed%2 == 0, nodes: [...][2]int{{1, 1}, {3, 1}, {1, 3}, {1, 1}, {3, 3}}[seed%5]}
+	if seed%7 < 2 {
+		p.limit = 8 * pieceBytes
+	}
+	w := newTwoSites(t, p)
+	random := w.world.Rand()
+	w.wan.delay = w.a.duration(time.Millisecond, 80*time.Millisecond)
+	if i := random.IntN(3); i < 2 {
+		w.sites()[i].setClocks(-year)
+	}
+	for range random.IntN(15) {
+		if w.a.must((*siteNode).changeAny); p.twoWay {
+			w.b.change(fmt.Sprint("shared/", random.IntN(10)), writing(smallBytes))
+		}
+	}
+	for _, e := range w.edits { // the link does not know of earlier deletions
+		if e.body == nil {
+			e.ackedAt = 0
+		}
+	}
+	w.addLink()
+	w.a.keepWriting()
+	w.b.keepWriting()
+	w.suffer()
+	if seed%3 == 0 {
+		s := w.sites()[random.IntN(2)]
+		backup := s.backUp()
+		w.suffer()
+		s.restore(backup, random.IntN(2) == 0)
+	}
+	w.suffer()
+	w.a.calm, w.b.calm = true, true
+	w.world.Run(8 * time.Second) // every fault of a node and every request has ended by then
+	w.until("the line is well", func() bool { return w.wan.cuts+w.wan.rough == 0 })
+	for _, s := range w.sites() {
+		s.must(func(n *siteNode) error { return n.setQuota(0) })
+	}
+	_, conflicts := w.converge()
+	w.a.fired["conflict"] = len(conflicts)
+	w.a.countDropped()
+	w.b.countDropped()
+	return w
+}
+
+// It plays TIERCEL_LINK_SEEDS seeds from TIERCEL_SEED. Every fourth is played twice and must give the same trace.
+func TestLinkSeeds(t *testing.T) {
+	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_LINK_SEEDS", 6)
+	fired := map[string]int{}
+	for seed := first; seed < first+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Logf("replay with: make sim-links SEED=%d LINK_SEEDS=1", seed)
+			w := playLink(t, seed)
+			if seed%4 == 2 {
+				require.Equal(t, w.world.TraceHash(), playLink(t, seed).world.TraceHash(), "the same seed gave two traces")
+			}
+			for name, k := range w.a.fired {
+				fired[name] += k
+			}
+		})
+	}
+	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
+	if n >= 100 {
+		for _, what := range []string{"conflict", "switched", "promoted", "volume dropped", "answer lost", "call arrives twice"} {
+			assert.NotZero(t, fired[what], "never seen: %s", what)
+		}
+	}
+}
