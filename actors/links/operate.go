@@ -214,7 +214,9 @@ func (s *Service) Switch(ctx context.Context, name string) (*messages.LinkStatus
 	if err := s.ownEnd(status.Link).merge(ctx, &messages.LinkTerms{Role: role}); err != nil {
 		return nil, err
 	}
-	return s.Status(ctx, name)
+	// Nothing may fail from here on: a client that repeats the request would switch back.
+	status.Link.Terms.Role, status.State = role, link.StateSwitching
+	return status, nil
 }
 
 func errTwoWay() error { return conflict("both clusters of a two-way link take writes already") }

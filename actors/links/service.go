@@ -112,6 +112,8 @@ func clip(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), link.MaxReasonBytes)], "")
 }
 
+var errPanic error = model.Errorf(model.CodeInternal, "link", "internal error; the log of the master says more")
+
 // together runs n calls concurrently. The first error ends the others and is returned.
 func (s *Service) together(ctx context.Context, n int, call func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -119,9 +121,13 @@ func (s *Service) together(ctx context.Context, n int, call func(ctx context.Con
 	waits := make([]func(), n)
 	for i := range n {
 		waits[i] = s.cfg.Env.Go(func() {
-			if err := call(ctx, i); err != nil {
-				cancel(err)
-			}
+			err := errPanic // unless the call returns
+			defer func() {
+				if err != nil {
+					cancel(err)
+				}
+			}()
+			err = call(ctx, i)
 		})
 	}
 	for _, wait := range waits {

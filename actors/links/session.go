@@ -85,7 +85,12 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 	for i, page := range pages {
 		terms = link.Merge(terms, &messages.LinkTerms{Role: link.HandOver(page, pages[1-i].Site, walk)})
 	}
-	for i, page := range pages {
+	order := [2]int{0, 1}
+	if terms.Role.Source == s.row.Peer { // the source first: it takes writes before either cluster says that it does
+		order = [2]int{1, 0}
+	}
+	for _, i := range order {
+		page := pages[i]
 		if err == nil && !proto.Equal(page.Link.Terms, terms) {
 			err = s.ends[i].merge(ctx, terms)
 		}
