@@ -32,6 +32,8 @@ var (
 	// Of the cluster.
 	needWatch  = need{role: model.RoleReadOnly, cluster: true}
 	needManage = need{role: model.RoleAdmin, cluster: true, audited: true}
+	// Of another cluster. The handler checks the tenant, which is in the body.
+	needLink = need{role: model.RoleLink}
 )
 
 // authorize identifies the caller, refuses a request that the caller's role does not allow, and sets the tenant. From
@@ -83,6 +85,9 @@ func (c *call) identify(tokens Tokens) (*model.Principal, error) {
 // judge returns why a caller may not use a route that needs n; nil if it may.
 func (n need) judge(who *model.Principal) error {
 	const op = "authorize"
+	if n.role == model.RoleLink && who.Role != model.RoleLink {
+		n.cluster = true // an admin of one tenant manages nothing
+	}
 	switch {
 	case !who.Role.Includes(n.role):
 		return model.Errorf(model.CodePermissionDenied, op, "this needs the role %s; the token %q has %s", n.role, who.Name, who.Role).

@@ -33,6 +33,8 @@ var testBearers = bearers{
 	"all-ro":     {Name: "all-ro", Role: model.RoleReadOnly},
 	"all-rw":     {Name: "all-rw", Role: model.RoleReadWrite},
 	"all-admin":  {Name: "all-admin", Role: model.RoleAdmin},
+	"acme-link":  {Name: "acme-link", Role: model.RoleLink, Tenant: "acme"},
+	"all-link":   {Name: "all-link", Role: model.RoleLink},
 	"umbrella":   {Name: "umbrella", Role: model.RoleReadWrite, Tenant: "umbrella"},
 }
 
@@ -41,6 +43,7 @@ var testBearers = bearers{
 //   - without a token
 //     r w a  of a tenant: read-only, read-write, admin
 //     R W A  of the cluster
+//     l L    of the role link: of a tenant, of the cluster
 var allowed = map[string]string{
 	"GET /healthz": "-rwaRWA", "HEAD /healthz": "-rwaRWA", "GET /readyz": "-rwaRWA", "HEAD /readyz": "-rwaRWA",
 	"GET /": "-rwaRWA",
@@ -69,10 +72,24 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/cluster/backup": "A", "GET /api/v1/storage/cluster/replication/files": "A",
 	"GET /api/v1/storage/license": "RWA", "PUT /api/v1/storage/license": "A",
 	"POST /api/v1/storage/quotas": "A", "POST /api/v1/storage/quotas/verify": "A",
+
+	"GET /api/v1/storage/cluster/links":                 "RWA",
+	"POST /api/v1/storage/cluster/links":                "A",
+	"GET /api/v1/storage/cluster/links/{name}":          "RWA",
+	"PUT /api/v1/storage/cluster/links/{name}":          "A",
+	"DELETE /api/v1/storage/cluster/links/{name}":       "A",
+	"POST /api/v1/storage/cluster/links/{name}/pause":   "A",
+	"POST /api/v1/storage/cluster/links/{name}/resume":  "A",
+	"POST /api/v1/storage/cluster/links/{name}/compare": "A",
+	"POST /api/v1/storage/cluster/links/{name}/switch":  "A",
+	"POST /api/v1/storage/cluster/links/{name}/promote": "A",
+	"GET /api/v1/storage/cluster/links/{name}/files":    "A",
+	"POST /api/v1/storage/cluster/link-calls":           "lLA",
 }
 
 var callers = []struct{ letter, secret string }{
 	{"-", ""}, {"-", "nobody-made-this"}, {"r", "acme-ro"}, {"w", "acme-rw"}, {"a", "acme-admin"}, {"R", "all-ro"}, {"W", "all-rw"}, {"A", "all-admin"},
+	{"l", "acme-link"}, {"L", "all-link"},
 }
 
 func guarded(t *testing.T, cfg Config) *world {
@@ -101,7 +118,7 @@ func TestAccess_EveryRouteLetsInExactlyTheRolesOfTheTable(t *testing.T) {
 			r := w.do(rt.method, url, nil, headers...)
 			name := key + " by " + caller.letter + caller.secret
 			switch {
-			case strings.Contains(who, caller.letter):
+			case strings.Contains(who, caller.letter), who[0] == '-':
 				assert.NotContains(t, []int{401, 403}, r.status, name)
 				assert.Empty(t, r.header.Get("WWW-Authenticate"), name)
 			case caller.letter == "-":
@@ -134,6 +151,7 @@ func TestAccess_AnAdminOfATenantMayDoWhatReadWriteMay(t *testing.T) {
 // saidNeeds are the role and the scope that the document names, by who is let in.
 var saidNeeds = map[string][2]string{
 	"-rwaRWA": {}, "rwaRWA": {"read-only"}, "waWA": {"read-write"}, "RWA": {"read-only", "cluster"}, "A": {"admin", "cluster"},
+	"lLA": {"link"},
 }
 
 func TestAccess_TheDocumentSaysWhoMayDoWhat(t *testing.T) {

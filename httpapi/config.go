@@ -30,6 +30,8 @@ type Config struct {
 	Refused func(Action)
 	// Warnings are those of this node itself, for /cluster/status; nil: none.
 	Warnings func() []string
+	// Links serves the links with other clusters; nil: their routes answer not_found.
+	Links Links
 
 	// MaxHeaderBytes bounds the request line and all headers; it is also the
 	// read buffer of each connection. Default 24 KiB: metadata and a path at

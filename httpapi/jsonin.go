@@ -112,6 +112,20 @@ func (o object) text(key string) (string, error) {
 	return "", badJSON("the field %q must be a string", key)
 }
 
+// texts returns a field that is a list of strings; absent or null is nil.
+func (o object) texts(key string) (texts []string, err error) {
+	list, isList := o[key].([]any)
+	for _, item := range list {
+		if text, ok := item.(string); ok {
+			texts = append(texts, text)
+		}
+	}
+	if o[key] != nil && !isList || len(texts) != len(list) {
+		return nil, badJSON("the field %q must be a list of strings", key)
+	}
+	return texts, nil
+}
+
 // flag returns a boolean field; absent or null is false.
 func (o object) flag(key string) (bool, error) {
 	switch v := o[key].(type) {
@@ -192,11 +206,11 @@ func (c *call) readOptionalObject(known ...string) (object, error) {
 	return decodeObject(text, known...)
 }
 
-// readJSON reads a body that should be JSON.
-func (c *call) readJSON() ([]byte, error) {
+// readJSON reads a body that should be JSON. The query may have only the given parameters.
+func (c *call) readJSON(parameters ...string) ([]byte, error) {
 	err := c.expectJSON()
 	if err == nil {
-		_, err = strictQuery(c.query) // what a JSON body says is not said in the query
+		_, err = strictQuery(c.query, parameters...) // what a JSON body says is not said in the query
 	}
 	if err != nil {
 		return nil, err

@@ -38,6 +38,8 @@ type Server struct {
 	batches  memory // for batches and the start of their answers
 	spooled  memory // on disk, for the rest
 
+	linkTurns chan struct{} // one element for each call of another cluster that holds content
+
 	mu        sync.Mutex
 	listeners []*listener
 	others    []*fasthttp.Server // of other protocols
@@ -58,6 +60,8 @@ func New(cfg Config, gw Gateway) *Server {
 	s.met.gauges(s.cfg.Registry,
 		func() float64 { return float64(s.inFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
+	s.linkTurns = make(chan struct{}, linkTurns)
+	s.cfg.Registry.MustRegister(linkCollector{s})
 	s.malformed = s.met.route("malformed", "any")
 	handler := s.buildRouter()
 	s.http = &fasthttp.Server{

@@ -33,6 +33,7 @@ func (c *call) clusterStatus() error {
 		a = newStatus(reply)
 		c.learnDebt(a, reply)
 		c.learnArchive(a, reply)
+		c.s.warnOfLinks(a)
 	}
 	if more := c.s.cfg.Warnings; more != nil {
 		a.Warnings = append(a.Warnings, more()...)

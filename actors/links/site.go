@@ -11,7 +11,7 @@ import (
 )
 
 // MaxCallBytes bounds an encoded LinkCall or LinkAnswer: content, and the attributes of maxPieces files.
-const MaxCallBytes = model.MaxExtentBytes + maxPieces*(12<<10)
+const MaxCallBytes = messages.MaxLinkBytes
 
 // Serve answers a call of another cluster. The caller must have checked that it may act for call.Ref.Tenant.
 //

@@ -49,6 +49,9 @@ func (k Key) hashed() Key {
 func (k *Key) Check() []error {
 	entry := k.hashed().Entry
 	problems := entry.Check()
+	if k.Role == model.RoleLink {
+		problems = append(problems, fmt.Errorf("role: %s is for tokens; links do not use S3", k.Role))
+	}
 	if !isKeyText(k.Access, 3) {
 		problems = append(problems, fmt.Errorf("access_key: must have 3 to %d letters, digits, - and _", maxKeyBytes))
 	}

@@ -34,7 +34,7 @@ func (e *Entry) Check() (problems []error) {
 		problems = append(problems, err)
 	}
 	if !e.Role.Valid() {
-		add("role: %q is not one of read-only, read-write and admin", e.Role)
+		add("role: %q is not one of read-only, read-write, admin and link", e.Role)
 	}
 	switch {
 	case e.Tenant != "" && e.Cluster:

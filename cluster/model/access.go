@@ -1,6 +1,6 @@
 package model
 
-// Role says what a token may do; each role includes the ones before it.
+// Role says what a token may do.
 type Role string
 
 // The roles, from the least to the most.
@@ -10,7 +10,10 @@ const (
 	RoleAdmin     Role = "admin"
 )
 
-// Roles lists them in that order.
+// RoleLink is the role of another cluster. It may only make the calls of a link, and is not one of Roles.
+const RoleLink Role = "link"
+
+// Roles lists the roles of clients. Each includes the ones before it.
 var Roles = [...]Role{RoleReadOnly, RoleReadWrite, RoleAdmin}
 
 // rank orders roles; 0 is for what is none.
@@ -23,11 +26,16 @@ func (r Role) rank() int {
 	return 0
 }
 
-// Valid reports whether r is one of Roles.
-func (r Role) Valid() bool { return r.rank() > 0 }
+// Valid reports whether r is one of Roles, or RoleLink.
+func (r Role) Valid() bool { return r.rank() > 0 || r == RoleLink }
 
 // Includes reports whether r may do what needed may. What is no role may do nothing.
-func (r Role) Includes(needed Role) bool { return needed.Valid() && r.rank() >= needed.rank() }
+func (r Role) Includes(needed Role) bool {
+	if needed == RoleLink {
+		return r == RoleLink || r == RoleAdmin
+	}
+	return needed.Valid() && r.rank() >= needed.rank()
+}
 
 // Principal is who sends a request: a token's name, role and reach.
 type Principal struct {

@@ -92,6 +92,14 @@ func jobIDs(ctx context.Context, conn *tiercel.Client, c *command, _ string) (ou
 	return out, 0
 }
 
+func linkNames(ctx context.Context, conn *tiercel.Client, _ *command, _ string) (out []string, _ cobra.ShellCompDirective) {
+	list, _ := conn.Links(ctx) // without an answer nothing is offered
+	for _, l := range list.Links {
+		out = append(out, cobra.CompletionWithDesc(l.Name, l.Role+", "+l.State))
+	}
+	return out, 0
+}
+
 // remotePaths are the files and directories that word may go on to, one level at a time.
 func remotePaths(ctx context.Context, conn *tiercel.Client, _ *command, word string) (out []string, directive cobra.ShellCompDirective) {
 	if word == "" {

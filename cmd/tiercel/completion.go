@@ -78,6 +78,8 @@ func (a *app) completeArguments(c *command) cobra.CompletionFunc {
 		return first1(a.asking(workerIDs))
 	case "TENANT":
 		return first1(a.asking(tenantNames))
+	case "LINK":
+		return first1(a.asking(linkNames))
 	case "ID":
 		return first1(a.asking(jobIDs))
 	case "TIER":

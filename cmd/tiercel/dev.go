@@ -10,6 +10,7 @@ import (
 
 func (a *app) devCommand() *command {
 	opt, level, file := dev.Options{}, "", ""
+	var sites int
 	cmd := &command{
 		Use:   "dev",
 		Short: "Run a cluster of real processes on this machine",
@@ -23,13 +24,18 @@ With --tls its nodes want TLS and tokens, of files that are made in --data-dir a
 again: certs/ has the authority and the certificates, admin.token the token of an admin, for
 you, and tokens.yaml the tokens that the nodes know, by their hashes. 'tiercel token create
 --file DIR/tokens.yaml' makes more of them, 'tiercel token revoke --file' takes them away, and
-the nodes see it within seconds.`,
-		Example: "  tiercel dev --nodes 5\n  tiercel dev --nodes 3 --data-dir /tmp/three --heartbeat-interval 1s\n  tiercel dev --nodes 2 --license-level standard\n  tiercel dev --tls",
+the nodes see it within seconds.
+
+With --sites 2 it starts two clusters of --nodes each, and links all files of the default
+tenant from the first to the second (see 'tiercel link --help').`,
+		Example: "  tiercel dev --nodes 5\n  tiercel dev --nodes 3 --data-dir /tmp/three --heartbeat-interval 1s\n  tiercel dev --nodes 2 --license-level standard\n  tiercel dev --tls\n  tiercel dev --sites 2 --nodes 3",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
 			switch {
 			case opt.Nodes < 1 || opt.Nodes > dev.MaxNodes:
 				return &usageError{err: fmt.Errorf("--nodes is %d; it must be 1 to %d", opt.Nodes, dev.MaxNodes)}
+			case sites != 1 && sites != 2:
+				return &usageError{err: fmt.Errorf("--sites is %d; it must be 1 or 2", sites)}
 			case opt.Heartbeat < 50*time.Millisecond || opt.MasterInterval < 50*time.Millisecond:
 				return &usageError{err: fmt.Errorf("the intervals must be at least 50ms")}
 			}
@@ -41,11 +47,15 @@ the nodes see it within seconds.`,
 				return err
 			}
 			opt.Binary, opt.Out = binary, a.stdout
+			if sites == 2 {
+				return dev.RunSites(c.Context(), opt)
+			}
 			return dev.Run(c.Context(), opt)
 		},
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&opt.Nodes, "nodes", 3, "how many nodes")
+	flags.IntVar(&sites, "sites", 1, "how many clusters: 1, or 2 that are linked")
 	flags.StringVar(&opt.Dir, "data-dir", "./tiercel-dev", "`DIR` for data and logs")
 	flags.BoolVar(&opt.TLS, "tls", false, "with an authority and certificates (certs/), and tokens (tokens.yaml, the admin's in admin.token), made in --data-dir")
 	flags.DurationVar(&opt.Heartbeat, "heartbeat-interval", 500*time.Millisecond, "between workers' heartbeats")

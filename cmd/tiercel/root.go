@@ -55,7 +55,7 @@ what is not a failure, such as that something is tried again, stands before it a
 		a.relocateCommand(false), a.relocateCommand(true), a.statusCommand(), a.fsckCommand(), a.takeoverCommand(), a.versionCommand(), a.workersCommand(), a.masterCommand(), a.devCommand(), a.simCommand(),
 		a.versioningCommand(), a.rollbackCommand(), a.tokenCommand(), a.keyCommand(), a.certsCommand(), a.auditCommand(),
 		a.jobsCommand(), a.replicationCommand(), a.tierCommand(), a.quotaCommand(), a.configCommand(), a.explainCommand(), a.licenseCommand(),
-		a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.benchCommand(),
+		a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.benchCommand(), a.linkCommand(),
 	)
 	root.AddCommand(a.startCommands()...)
 	a.completeValues(root)

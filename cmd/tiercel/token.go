@@ -37,6 +37,7 @@ A token has a role and is bound to one tenant or to the cluster:
   read-only    reads files
   read-write   writes, moves and deletes them, too
   admin        bound to the cluster: manages it, too; bound to a tenant: as read-write
+  link         lets another cluster link files with this one (see 'tiercel link add --help')
 
 One bound to a tenant reaches that tenant and nothing else. One bound to the cluster
 sees status, workers, jobs and metrics, and the files of the default tenant; as admin
@@ -46,7 +47,7 @@ The file, for those who write it by other means; anything else in it is refused:
 
   tokens:
     - name: trainer          # unique; goes into logs
-      role: read-write       # read-only, read-write or admin
+      role: read-write       # read-only, read-write, admin or link
       tenant: acme           # or "cluster: true"
       expires: 2027-01-31    # a day or a time, or left out
       sha256: 5f0c…          # as 'tiercel token hash' prints it
@@ -125,7 +126,8 @@ read-write may and no more.`,
 	flags := cmd.Flags()
 	addTokenFile(flags, &file)
 	flags.StringVar(&e.Name, "name", "", "`NAME` of the token in logs; unique in the file")
-	flags.StringVar(&role, "role", "", "`ROLE`: read-only, read-write or admin")
+	flags.StringVar(&role, "role", "", "`ROLE`: read-only, read-write, admin or link")
+	completeFlag(cmd, "role", "read-only", "read-write", "admin", "link")
 	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
 	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
 	flags.StringVar(&expires, "expires", "", "`WHEN` it ends: a time, a day, or how long from now such as 90d or 12h (default: never)")

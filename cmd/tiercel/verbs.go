@@ -24,6 +24,7 @@ var elsewhere = map[string]string{
 	"start": "server ARGS", "run": "server ARGS", "serve": "server ARGS", "daemon": "server ARGS",
 	"tasks": "jobs", "repair": "jobs", "heal": "jobs", "verify": "scrub", "check": "scrub", "settings": "config", "tenants": "quota",
 	"users": "token", "login": "token", "promote": "master promote ARGS", "failover": "master promote ARGS", "why": "explain ARGS", "where": "explain ARGS",
+	"mirror": "link", "replicate": "link",
 	"decommission": "drain ARGS", "balance": "rebalance", "snapshot": "backup ARGS", "export": "backup ARGS", "import": "restore ARGS",
 }
 

@@ -41,11 +41,12 @@ type Server struct {
 
 // Access says who may speak to the node and how it shows who it is; each a path, empty: none.
 type Access struct {
-	AuthTokens string // bearer tokens
-	TLSCert    string // of this node, for HTTP, and with TLSCA for other nodes
-	TLSKey     string
-	TLSCA      string // authorities of the other nodes' certificates
-	TLSClients string // none, require: a certificate of TLSCA from clients of HTTP, beside the token
+	LinkSecrets string // tokens for other clusters
+	AuthTokens  string // bearer tokens
+	TLSCert     string // of this node, for HTTP, and with TLSCA for other nodes
+	TLSKey      string
+	TLSCA       string // authorities of the other nodes' certificates
+	TLSClients  string // none, require: a certificate of TLSCA from clients of HTTP, beside the token
 }
 
 // Discovery says how this node finds addresses of others, beside Join.
@@ -139,6 +140,8 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parsePprof(&s.Pprof, v) }},
 	{name: "auth-tokens", usage: "`FILE` of bearer tokens, made by 'tiercel token create'; every request needs one then",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},
+	{name: "link-secrets", usage: "`FILE` with the tokens that links show to other clusters; see 'tiercel link add --help'",
+		parse: func(s *Server, v string) error { return parsePath(&s.LinkSecrets, v) }},
 	{name: "tls-cert", usage: "`FILE` with the certificate of this node, PEM, made by 'tiercel certs node'; HTTP speaks TLS then",
 		parse: func(s *Server, v string) error { return parsePath(&s.TLSCert, v) }},
 	{name: "tls-key", usage: "`FILE` with the key of --tls-cert, PEM",

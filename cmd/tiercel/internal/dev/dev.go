@@ -53,20 +53,30 @@ var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 // Run starts the cluster, says how to use it, and ends it with ctx. A node that
 // ends by itself is told of; the others go on.
 func Run(ctx context.Context, opt Options) error {
-	all, err := readPorts(opt.Dir, opt.Nodes)
-	if err != nil {
+	c := &cluster{opt: opt, mu: new(sync.Mutex)}
+	defer c.stop()
+	if err := c.up(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	c.explain()
+	<-ctx.Done()
+	return nil
+}
+
+// up starts the nodes, and waits until they are ready or ctx ends.
+func (c *cluster) up(ctx context.Context) (err error) {
+	opt := c.opt
+	if c.ports, err = readPorts(opt.Dir, opt.Nodes); err != nil {
 		return err
 	}
 	if err := writeLicense(opt); err != nil {
 		return err
 	}
-	c := &cluster{opt: opt, ports: all}
-	if opt.TLS {
+	if opt.TLS && c.secured == nil {
 		if c.secured, err = secure(opt.Dir, opt.Nodes); err != nil {
 			return err
 		}
 	}
-	defer c.stop()
 	_, err = os.Stat(filepath.Join(opt.Dir, "node-1"))
 	founded := err == nil
 	for i := range opt.Nodes {
@@ -97,11 +107,7 @@ func Run(ctx context.Context, opt Options) error {
 	if len(up) == 0 {
 		return model.Errorf(model.CodeUnavailable, "start local cluster", "every node ended before it was ready; their logs in %s say why", opt.Dir)
 	}
-	if c.nodes = up; ctx.Err() != nil {
-		return nil // it was stopped before it was up
-	}
-	c.explain()
-	<-ctx.Done()
+	c.nodes = up
 	return nil
 }
 
@@ -110,8 +116,8 @@ type cluster struct {
 	opt     Options
 	ports   []ports
 	nodes   []*node
-	secured *secured   // nil: neither TLS nor tokens
-	mu      sync.Mutex // one line at a time to Out
+	secured *secured    // nil: neither TLS nor tokens
+	mu      *sync.Mutex // one line at a time to Out
 	ends    bool
 }
 

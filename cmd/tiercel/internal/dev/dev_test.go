@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -19,7 +20,7 @@ func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {
 	require.NoError(t, err)
 	said := func(s *secured) string {
 		var out bytes.Buffer
-		c := &cluster{opt: Options{Dir: dir, Out: &out}, ports: []ports{{HTTP: 1, RPC: 2}}, secured: s}
+		c := &cluster{opt: Options{Dir: dir, Out: &out}, ports: []ports{{HTTP: 1, RPC: 2}}, secured: s, mu: new(sync.Mutex)}
 		c.explain()
 		return out.String()
 	}

@@ -22,6 +22,8 @@ type secured struct {
 	certs  string // directory
 	tokens string // of the servers
 	admin  string // a file with one token, for the person at the terminal
+
+	linkSecrets string // empty: there is one site
 }
 
 // secure makes what is not there yet for n nodes.
@@ -106,7 +108,11 @@ func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }
 // args are the flags of the i-th node.
 func (s *secured) args(i int) []string {
 	pair := certs.PairOf(s.certs, nodeName(i))
-	return []string{"--auth-tokens", s.tokens, "--tls-cert", pair.Cert, "--tls-key", pair.Key, "--tls-ca", s.ca()}
+	args := []string{"--auth-tokens", s.tokens, "--tls-cert", pair.Cert, "--tls-key", pair.Key, "--tls-ca", s.ca()}
+	if s.linkSecrets != "" {
+		args = append(args, "--link-secrets", s.linkSecrets)
+	}
+	return args
 }
 
 func (s *secured) ca() string { return filepath.Join(s.certs, "ca.crt") }

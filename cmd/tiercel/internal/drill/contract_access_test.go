@@ -29,6 +29,8 @@ func (o *operation) refusedWith(b bearer) int {
 		return 0
 	case b.role == "":
 		return http.StatusUnauthorized
+	case o.Role == "link" && (b.role != "admin" || b.tenant != ""): // the drill of links has tokens of that role
+		return http.StatusForbidden
 	case slices.Index(roles, b.role) < slices.Index(roles, o.Role), o.Scope == "cluster" && b.tenant != "":
 		return http.StatusForbidden
 	}

@@ -32,11 +32,13 @@ type contract struct {
 	via       http.RoundTripper
 	token     func(*operation) string // of who sends an operation's example; nil: of who prepares it
 	leaving   string                  // the worker that is removed in the end
+	peer      string                  // URL of the cluster at the other end of the link
 }
 
 // What the document's examples stand for.
 const (
 	exampleWorker = "n-0123456789abcdef"
+	examplePeer   = "https://west-1.example:8880"
 	exampleJob    = "4711"
 	exampleFile   = "/files/models/example.bin"
 )
@@ -57,6 +59,10 @@ var prepare = map[string]func(*contract) []string{
 		w.must("POST", "/cluster/workers/"+pair[1]+"/drain", "")
 		return pair
 	},
+	"addLink": (*contract).link, "showLink": (*contract).link, "changeLink": (*contract).link,
+	"removeLink": (*contract).link, "pauseLink": (*contract).link, "resumeLink": (*contract).link,
+	"compareLink": (*contract).link, "switchLink": (*contract).link, "promoteLink": (*contract).link,
+	"listLinks": (*contract).link, "listLinkFiles": (*contract).link,
 	"showJob": (*contract).job, "pauseJob": (*contract).job, "cancelJob": (*contract).job,
 	"resumeJob": func(w *contract) []string {
 		pair := w.job()
@@ -76,6 +82,7 @@ var refused = map[string]int{}
 var again = map[string]int{
 	"promote":      http.StatusConflict, // a follower is a few entries behind now and then
 	"removeWorker": http.StatusConflict, // its copies are not all elsewhere yet
+	"switchLink":   http.StatusConflict, // its first copy has not ended yet
 }
 
 // last are operations after which the cluster is not as it was.
@@ -104,6 +111,7 @@ func (w *contract) read() []*operation {
 // walk tries every operation, with what its example must have and with all it may have.
 func (w *contract) walk(operations []*operation) {
 	t := w.t
+	w.peer = strings.TrimSuffix(start(t, t.TempDir()).base, "/api/v1/storage")
 	for _, o := range operations {
 		t.Run(o.OperationID, func(t *testing.T) {
 			w.t = t
@@ -219,6 +227,14 @@ func (w *contract) must(method, path, body string) []byte {
 	status, answer := w.do(method, path, body)
 	require.Equal(w.t, 2, status/100, "%s %s: %d %s", method, path, status, answer)
 	return answer
+}
+
+// link adds the link of the examples, unless it exists.
+func (w *contract) link() []string {
+	if status, _ := w.do("GET", "/cluster/links/west", ""); status == http.StatusNotFound {
+		w.must("POST", "/cluster/links", `{"name":"west","prefixes":["/shared/"],"endpoints":["`+w.peer+`"]}`)
+	}
+	return []string{examplePeer, w.peer}
 }
 
 // file stores what the examples read.

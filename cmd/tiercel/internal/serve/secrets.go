@@ -13,6 +13,7 @@ import (
 	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/cmd/tiercel/internal/peer"
 	"tiercel/cmd/tiercel/internal/tokens"
 	"tiercel/cmd/tiercel/internal/watch"
 	"tiercel/httpapi"
@@ -26,6 +27,7 @@ type secrets struct {
 	tokens *tokens.Live // nil: anybody may do anything
 	certs  *certs.Live  // nil: plain TCP
 	audit  *audit.Log
+	peers  *peer.Dialer
 
 	base    context.Context // of the watches; ended by stop
 	stop    context.CancelFunc
@@ -54,6 +56,11 @@ func (s *serving) openSecrets() error {
 		problems = append(problems, err)
 		s.watch(files, "certificates", f.Cert, func() (string, error) { return "", sec.certs.Reload() })
 	}
+	if path := s.cfg.LinkSecrets; path != "" {
+		s.watch(watch.Files(path), "link secrets", path, func() (string, error) { return "", sec.peers.Reload() })
+	}
+	sec.peers, err = peer.Open(s.cfg.LinkSecrets)
+	problems = append(problems, err)
 	if err := errors.Join(problems...); err != nil {
 		return model.Errorf(model.CodeInvalidArgument, "read tokens and certificates", "%w", err)
 	}
@@ -77,7 +84,8 @@ func CheckFiles(cfg config.Server) error {
 		_, err = certs.Open(certFiles(cfg), time.Now)
 		problems = append(problems, err)
 	}
-	return errors.Join(problems...)
+	_, err = peer.Open(cfg.LinkSecrets)
+	return errors.Join(append(problems, err)...)
 }
 
 func certFiles(cfg config.Server) certs.Files {
@@ -134,7 +142,7 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 
 // secretWarnings are for /cluster/status of this node.
 func (s *serving) secretWarnings() []string {
-	out := s.cfg.Warnings()
+	out := append(s.cfg.Warnings(), s.secrets.peers.Warnings()...)
 	if t := s.secrets.tokens; t != nil {
 		out = append(out, t.Warnings()...)
 	}

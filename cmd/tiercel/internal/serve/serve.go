@@ -67,6 +67,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(), s.data.Dir.Identity().NodeID, s.s3Ready())
 		go s.offerLicense(ctx)
 		go s.redo(ctx)
+		s.stopLinks = s.links.start(ctx)
 	case err := <-s.halted:
 		return &haltedError{s.licence.beside(err, s.cfg.License, time.Now()), s.samePorts()}
 	case err := <-failed:
@@ -120,6 +121,8 @@ type serving struct {
 	// secretsRead is closed when there is somebody to tell of changes to them.
 	secretsRead chan struct{}
 	notices     atomic.Pointer[[]string] // what operators should know about this node
+	links       *nodeLinks
+	stopLinks   func() // nil before they are started
 }
 
 func (s *serving) open(ctx context.Context) error {
@@ -171,9 +174,10 @@ func (s *serving) open(ctx context.Context) error {
 		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.WorkerPath) },
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady,
 	})
+	s.links = s.newLinks()
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded, SpoolDir: filepath.Join(s.cfg.DataDir, "tmp"),
-		MaxConnections: s.maxConnections(),
+		MaxConnections: s.maxConnections(), Links: s.links,
 	}), s.client)
 	if _, err = actors.Start(s.node, s.data, s.options()); err != nil || s.finder == nil {
 		return err
@@ -237,6 +241,9 @@ func (s *serving) close() error {
 		ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 		defer cancel()
 		errs = append(errs, s.http.Shutdown(ctx))
+	}
+	if s.stopLinks != nil {
+		s.stopLinks()
 	}
 	if s.listener != nil {
 		_ = s.listener.Close() // closed already when HTTP was served

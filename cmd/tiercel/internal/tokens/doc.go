@@ -3,7 +3,7 @@
 //
 //	tokens:
 //	  - name: trainer            # goes into logs and the audit log
-//	    role: read-write         # read-only, read-write or admin
+//	    role: read-write         # read-only, read-write, admin or link
 //	    tenant: acme             # or: cluster: true
 //	    expires: 2027-01-01T00:00:00Z   # or a day, or left out
 //	    sha256: 9f86d081…        # of the secret; made by 'tiercel token create'

@@ -53,7 +53,7 @@ func look(paths []string) string {
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {
 			inode = st.Ino // a file that was swapped in may have an older time
 		}
-		fmt.Fprintf(&b, "%d %d %d\n", info.Size(), info.ModTime().UnixNano(), inode)
+		fmt.Fprintf(&b, "%d %d %d %d\n", info.Size(), info.ModTime().UnixNano(), inode, info.Mode())
 	}
 	return b.String()
 }

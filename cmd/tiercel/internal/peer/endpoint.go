@@ -1,0 +1,172 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+const (
+	callPath      = "/api/v1/storage/cluster/link-calls"
+	maxErrorBytes = 16 << 10
+)
+
+// patience limits a request by its progress, so that a slow line works.
+type patience struct {
+	quiet  time.Duration // without progress, after which the node is asked whether it is ready
+	probe  time.Duration // for that answer
+	silent time.Duration // without progress, after which the request ends in any case
+}
+
+var defaultPatience = patience{quiet: time.Second, probe: 4 * time.Second, silent: 2 * time.Minute}
+
+// endpoint is one node of another cluster, with the connections to it.
+type endpoint struct {
+	url, token string
+	transport  *http.Transport // used without a client, so no redirect is followed
+	patience   patience
+	failed     atomic.Bool
+	rechecking atomic.Bool
+}
+
+func newEndpoint(url string, s secret, p patience) *endpoint {
+	return &endpoint{url: url, token: s.Token, patience: p, transport: &http.Transport{
+		DialContext:            (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		TLSClientConfig:        &tls.Config{RootCAs: s.roots, MinVersion: tls.VersionTLS12},
+		TLSHandshakeTimeout:    20 * time.Second,
+		MaxIdleConnsPerHost:    2 * bulkCalls,
+		IdleConnTimeout:        time.Minute, // shorter than that of a node
+		MaxResponseHeaderBytes: maxErrorBytes,
+		DisableCompression:     true,
+	}}
+}
+
+// ready reports whether the node says soon that it can serve.
+func (e *endpoint) ready(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, e.patience.probe)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, e.url+"/readyz", nil)
+	if err != nil {
+		return false
+	}
+	resp, err := e.transport.RoundTrip(req)
+	return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+}
+
+// recheck finds out in the background whether a failed endpoint works again, so that no call waits for that.
+func (e *endpoint) recheck() {
+	if e.rechecking.CompareAndSwap(false, true) {
+		time.AfterFunc(e.patience.quiet, func() {
+			defer e.rechecking.Store(false)
+			if e.ready(context.Background()) {
+				e.failed.Store(false)
+			}
+		})
+	}
+}
+
+// progress is a reader that notes that it was read.
+type progress struct {
+	from  io.Reader
+	moved *atomic.Bool
+}
+
+// Read implements io.Reader.
+func (p progress) Read(into []byte) (int, error) {
+	defer p.moved.Store(true)
+	return p.from.Read(into)
+}
+
+// watch returns when a request has ended or should be given up. With others to try, it does not wait long for a node
+// that is not ready.
+func (e *endpoint) watch(ctx context.Context, moved *atomic.Bool, others bool) {
+	for last := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(e.patience.quiet):
+		}
+		if moved.Swap(false) {
+			last = time.Now()
+		} else if time.Since(last) > e.patience.silent || others && !e.ready(ctx) && !moved.Load() {
+			return
+		}
+	}
+}
+
+// post sends one encoded call. An error of the other cluster keeps its code and details; all others are unavailable.
+func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others bool) (*messages.LinkAnswer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var moved atomic.Bool
+	go func() {
+		e.watch(ctx, &moved, others)
+		cancel()
+	}()
+	body := func() io.ReadCloser { return io.NopCloser(progress{new(net.Buffers(slices.Clone(chunks))), &moved}) }
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url+callPath, body())
+	if err != nil {
+		return nil, e.broken(ctx, err)
+	}
+	req.ContentLength, req.GetBody = int64(size), func() (io.ReadCloser, error) { return body(), nil }
+	req.Header["Idempotency-Key"] = nil // not sent; it lets the transport repeat a call on a stale connection
+	req.Header.Set("Content-Type", messages.LinkContentType)
+	if e.token != "" {
+		req.Header.Set("Authorization", "Bearer "+e.token)
+	}
+	resp, err := e.transport.RoundTrip(req)
+	if err != nil {
+		return nil, e.broken(ctx, err)
+	}
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != messages.LinkContentType ||
+		resp.ContentLength < 0 || resp.ContentLength > messages.MaxLinkBytes {
+		return nil, e.refusal(resp)
+	}
+	data, answer := make([]byte, resp.ContentLength), &messages.LinkAnswer{}
+	if _, err := io.ReadFull(progress{resp.Body, &moved}, data); err != nil {
+		return nil, e.broken(ctx, err)
+	}
+	if messages.DecodeLink(data, answer, func(int64) error { return nil }) != nil {
+		return nil, unavailable("the answer of %s is malformed", e.url)
+	}
+	return answer, nil
+}
+
+// broken describes a failed connection. It closes the idle ones, which are likely to be dead, too.
+func (e *endpoint) broken(ctx context.Context, err error) error {
+	e.transport.CloseIdleConnections()
+	var network *net.OpError
+	switch {
+	case ctx.Err() != nil:
+		return unavailable("%s has not answered in time", e.url)
+	case errors.As(err, &x509.UnknownAuthorityError{}):
+		return unavailable("the certificate of %s is of an unknown authority; name it as ca in --link-secrets", e.url)
+	case errors.As(err, &network):
+		err = network.Err // without the local port, which differs each time
+	}
+	return unavailable("%s cannot be reached: %w", e.url, err)
+}
+
+// refusal returns the error in an answer. It repeats nothing of a server that is not Tiercel.
+func (e *endpoint) refusal(resp *http.Response) error {
+	var answer api.Error
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))
+	if err != nil || json.Unmarshal(text, &answer) != nil || !slices.Contains(model.Codes[:], model.Code(answer.Error.Code)) {
+		return unavailable("%s does not answer like the HTTP API of Tiercel (status %d)", e.url, resp.StatusCode)
+	}
+	said := answer.Error
+	return &model.Error{Code: model.Code(said.Code), Op: "link", Message: said.Message, Details: said.Details}
+}

@@ -1,0 +1,200 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/httpapi/api"
+)
+
+func (a *app) linkCommand() *command {
+	cmd := a.listLinksCommand(&command{
+		Use:   "link",
+		Short: "Keep the same files in another cluster",
+		Long: `A link keeps directories of one tenant equal in two clusters. Clients never wait for the
+other cluster. In a one-way link the source takes the writes and the target is read-only;
+in a two-way link both take writes.
+
+To move the writes while both clusters run, use 'switch'. If the source is lost, run
+'promote' in the target. Without a verb it lists the links.`,
+		Example: `  tiercel link add west --endpoints https://west-1.example:8880 --token-name west
+  tiercel link show west
+  tiercel dev --sites 2       # two linked clusters to try it on`,
+	})
+	list := a.listLinksCommand(&command{
+		Use:     "ls",
+		Aliases: []string{"list"},
+		Short:   "List the links of this cluster",
+		Long:    "Lists the links of this cluster. LAG is the age of the oldest change that may not have arrived.",
+		Example: "  tiercel link ls",
+	})
+	cmd.AddCommand(list, a.addLinkCommand(), a.showLinkCommand(), a.setLinkCommand(), a.linkFilesCommand())
+	cmd.AddCommand(a.pauseLinkCommand(), a.resumeLinkCommand(), a.compareLinkCommand(), a.switchLinkCommand())
+	cmd.AddCommand(a.promoteLinkCommand(), a.removeLinkCommand())
+	return cmd
+}
+
+// linkRun is one run of a verb about a link.
+type linkRun struct {
+	*app
+	remote
+	conn *tiercel.Client
+	name string
+}
+
+// linkVerb completes a verb whose argument is the name of a link.
+func (a *app) linkVerb(cmd *command, run func(context.Context, *linkRun) error) *command {
+	r := &linkRun{app: a}
+	r.addTo(cmd.Flags())
+	cmd.Args = wantArgs(1, 1, "one LINK")
+	cmd.RunE = func(c *command, args []string) (err error) {
+		if r.conn, err = a.connect(c, &r.remote); err != nil {
+			return err
+		}
+		defer r.conn.Close()
+		r.name = args[0]
+		return run(c.Context(), r)
+	}
+	return cmd
+}
+
+// result prints an answer as JSON, or else its description. If there is an error it only returns that.
+func (r *linkRun) result(answer any, description string, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case r.output == "json":
+		return r.printJSON(answer)
+	}
+	_, err = fmt.Fprintln(r.stdout, description)
+	return err
+}
+
+func (r *linkRun) show(l api.Link, err error) error { return r.result(l, describeLink(l), err) }
+
+// linkFlags are the flags that add and set share.
+type linkFlags struct {
+	endpoints        []string
+	tokenName, limit string
+}
+
+func (f *linkFlags) addTo(cmd *command) {
+	cmd.Flags().StringSliceVar(&f.endpoints, "endpoints", nil, "`URLS` of nodes of the other cluster, with commas between")
+	cmd.Flags().StringVar(&f.tokenName, "token-name", "", "`NAME` of an entry in the --link-secrets of this cluster's nodes")
+	cmd.Flags().StringVar(&f.limit, "limit", "", "send at most this `RATE`, such as 50MiB/s; 0: no limit")
+}
+
+func (f *linkFlags) rate() (int64, error) {
+	rate, err := config.ParseRate(cmp.Or(f.limit, "0"))
+	if err != nil {
+		return 0, &usageError{err: fmt.Errorf("--limit: %w", err)}
+	}
+	return rate, nil
+}
+
+func (a *app) addLinkCommand() *command {
+	var (
+		f      linkFlags
+		asked  api.LinkRequest
+		dryRun bool
+	)
+	cmd := a.linkVerb(&command{
+		Use:   "add NAME --endpoints URLS",
+		Short: "Link directories of this cluster with another cluster",
+		Long: `Creates the link in both clusters, with this one as the source, and starts the first copy.
+This cluster makes all connections, also after the roles have changed. Name several
+endpoints, so that the link works while one node is down.
+
+If the other cluster asks for tokens, make one there with 'tiercel token create --role link'.
+Give it to every node of this cluster in the file of 'tiercel server --link-secrets':
+
+  secrets:
+    - name: west              # for --token-name
+      token: tiercel_…
+      ca: west-ca.crt         # optional: the authority of the other cluster
+      endpoints: [https://west-1.example:8880]   # optional: the token goes nowhere else`,
+		Example: `  tiercel link add west --endpoints https://west-1.example:8880,https://west-2.example:8880 --token-name west
+  tiercel link add models --endpoints http://127.0.0.1:9880 --prefix /models/ --mode two_way --dry-run`,
+	}, func(ctx context.Context, r *linkRun) (err error) {
+		if len(f.endpoints) == 0 {
+			return &usageError{err: errors.New("give --endpoints: the URLs of nodes of the other cluster")}
+		}
+		if asked.Mode != "one_way" && asked.Mode != "two_way" {
+			return &usageError{err: fmt.Errorf("--mode %q is neither one_way nor two_way", asked.Mode)}
+		}
+		if asked.Limit, err = f.rate(); err != nil {
+			return err
+		}
+		asked.Name, asked.Tenant, asked.Endpoints, asked.TokenName = r.name, r.tenant, f.endpoints, f.tokenName
+		if !dryRun {
+			return r.show(r.conn.AddLink(ctx, asked))
+		}
+		plan, err := r.conn.PlanLink(ctx, asked)
+		return r.result(plan, "the other cluster answers; the link would copy "+describeAmount(plan), err)
+	})
+	f.addTo(cmd)
+	aboutFiles(cmd.Flags())
+	cmd.Flags().StringArrayVar(&asked.Prefixes, "prefix", nil, "link this `DIRECTORY`; may be repeated (default: all files)")
+	cmd.Flags().StringVar(&asked.Mode, "mode", "one_way", "`MODE`: one_way, or two_way if both clusters take writes")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only try the connection, and say how much would be copied")
+	completeFlag(cmd, "mode", "one_way", "two_way")
+	return cmd
+}
+
+func completeFlag(cmd *command, flag string, words ...string) {
+	// It fails only for a flag that does not exist.
+	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+}
+
+func (a *app) setLinkCommand() *command {
+	var f linkFlags
+	cmd := &command{
+		Use:   "set LINK",
+		Short: "Change the bandwidth limit, endpoints or token of a link",
+		Long: `Changes the limit in either cluster, and endpoints and token name in the cluster in which
+the link was added. For other directories or another mode, remove the link and add it again.`,
+		Example: "  tiercel link set west --limit 50MiB/s\n  tiercel link set west --endpoints https://west-3.example:8880",
+	}
+	f.addTo(cmd)
+	return a.linkVerb(cmd, func(ctx context.Context, r *linkRun) error {
+		rate, err := f.rate()
+		if err != nil {
+			return err
+		}
+		change := api.LinkChange{Endpoints: f.endpoints}
+		if f.limit != "" {
+			change.Limit = &rate
+		}
+		if cmd.Flags().Changed("token-name") {
+			change.TokenName = &f.tokenName
+		}
+		if len(change.Endpoints) == 0 && change.Limit == nil && change.TokenName == nil {
+			return &usageError{err: errors.New("give --limit, --endpoints or --token-name")}
+		}
+		return r.show(r.conn.SetLink(ctx, r.name, change))
+	})
+}
+
+func (a *app) removeLinkCommand() *command {
+	return a.linkVerb(&command{
+		Use:     "rm LINK",
+		Aliases: []string{"remove"},
+		Short:   "End a link; all files stay",
+		Long: `Ends a link. All files stay and become writable; changes that were not sent yet are never
+sent. In the cluster in which the link was added, this removes the other cluster's end, too.`,
+		Example: "  tiercel link rm west",
+	}, func(ctx context.Context, r *linkRun) error {
+		removal, err := r.conn.RemoveLink(ctx, r.name)
+		where := "in both clusters"
+		if !removal.RemovedInPeer {
+			where = "here; if the other cluster still has it, remove it there, too"
+		}
+		return r.result(removal, "the link "+r.name+" is removed "+where, err)
+	})
+}

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/httpapi/api"
+)
+
+func (a *app) listLinksCommand(cmd *command) *command {
+	var r remote
+	r.addTo(cmd.Flags())
+	cmd.Args = wantArgs(0, 0, "")
+	cmd.RunE = func(c *command, _ []string) error {
+		list, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.LinkList, error) {
+			return conn.Links(ctx)
+		})
+		if err != nil || r.output == "json" {
+			return a.orJSON(raw, err)
+		}
+		t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(t, "LINK\tSTATE\tROLE\tLAG\tBACKLOG\tHELD\tCONFLICTS\tTENANT\tDIRECTORIES")
+		for _, l := range list.Links {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", l.Name, l.State, l.Role, tenths(l.LagSeconds),
+				describeAmount(l.Backlog), l.Held, l.Conflicts, l.Tenant, strings.Join(l.Prefixes, " "))
+		}
+		return t.Flush()
+	}
+	return cmd
+}
+
+func (a *app) showLinkCommand() *command {
+	return a.linkVerb(&command{
+		Use:   "show LINK",
+		Short: "Show the state, lag and settings of a link",
+		Long: `Shows a link as this cluster sees it. The lag is the age of the oldest change that may not
+have arrived. Every change from before "complete until" is in both clusters.`,
+		Example: "  tiercel link show west",
+	}, func(ctx context.Context, r *linkRun) error { return r.show(r.conn.Link(ctx, r.name)) })
+}
+
+func describeLink(l api.Link) string {
+	var lines []string
+	line := func(shown bool, label, value string) {
+		if shown {
+			lines = append(lines, fmt.Sprintf("%-16s%s", label, value))
+		}
+	}
+	copied := config.FormatBytes(l.Copy.DoneBytes) + " of " + config.FormatBytes(l.Copy.TotalBytes)
+	if l.Copy.ETASeconds != nil {
+		copied += ", about " + tenths(*l.Copy.ETASeconds).String() + " left"
+	}
+	files := "; run 'tiercel link files " + l.Name + "' in both clusters"
+	line(true, "link", l.Name)
+	line(true, "state", l.State)
+	line(l.Error != nil, "error", text(l.Error))
+	line(true, "this cluster", describeRole(l))
+	line(true, "other cluster", l.Peer+", "+cmp.Or(strings.Join(l.Endpoints, ", "), "which connects to this one"))
+	line(l.TokenName != "", "token name", l.TokenName)
+	line(true, "directories", strings.Join(l.Prefixes, " ")+" of the tenant "+l.Tenant)
+	line(l.Limit != 0, "limit", config.FormatBytes(l.Limit)+"/s")
+	line(true, "lag", tenths(l.LagSeconds).String())
+	line(true, "complete until", cmp.Or(text(l.CompleteUntil), "not yet: a copy is under way"))
+	line(l.CompleteUntil == nil && l.Copy.TotalBytes > 0, "copied", copied)
+	line(true, "backlog", describeAmount(l.Backlog))
+	line(l.Held > 0, "held", counted(int(l.Held), "file")+files)
+	line(l.Conflicts > 0, "conflicts", counted(int(l.Conflicts), "file")+files)
+	line(l.Promoted, "promoted", describePromotion(l))
+	if c := l.Comparison; c != nil {
+		line(true, "comparison", cmp.Or(text(c.EndedAt), "under way")+": "+describeComparison(c))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func describeRole(l api.Link) string {
+	switch {
+	case l.Switching:
+		return l.Role + ": read-only until the switch ends"
+	case l.Role == "source":
+		return "source: it takes the writes"
+	case l.Role == "target":
+		return "target: the linked files are read-only here"
+	}
+	return l.Role + ": both clusters take writes"
+}
+
+func describePromotion(l api.Link) string {
+	if l.PromotedUntil == nil {
+		return "before its copy was complete: files of any age may have been missing"
+	}
+	return "with all changes of the old source up to " + text(l.PromotedUntil)
+}
+
+func describeComparison(c *api.LinkComparison) string {
+	out := counted(int(c.Checked), "file") + " checked, " + counted(int(c.Differences), "difference")
+	if c.OnlyInTarget > 0 {
+		out += fmt.Sprintf(" (%d only in the target, and left alone)", c.OnlyInTarget)
+	}
+	return out
+}
+
+func describeAmount(a api.LinkAmount) string {
+	if a.Files == 0 {
+		return "nothing"
+	}
+	return counted(int(a.Files), "file") + ", " + config.FormatBytes(a.Bytes)
+}
+
+// tenths rounds seconds to a tenth.
+func tenths(seconds float64) time.Duration {
+	return time.Duration(min(seconds, 1e9) * float64(time.Second)).Round(100 * time.Millisecond)
+}
+
+func (a *app) linkFilesCommand() *command {
+	var state string
+	cmd := a.linkVerb(&command{
+		Use:   "files LINK",
+		Short: "List the files that are held or lost a conflict",
+		Long: `Lists the files of this cluster that need attention; the other cluster has its own list.
+A held file cannot be sent, and is tried again by itself. A conflict is a version that lost
+against a change in the other cluster: copy it back if you want it, then delete it.`,
+		Example: "  tiercel link files west\n  tiercel link files west --state conflict",
+	}, func(ctx context.Context, r *linkRun) error {
+		files := []api.LinkFile{}
+		for cursor, more := "", true; more; {
+			page, err := r.conn.LinkFiles(ctx, r.name, state, cursor)
+			if err != nil {
+				return err
+			}
+			files = append(files, page.Files...)
+			cursor, more = page.NextCursor, page.NextCursor != "" && page.NextCursor != cursor
+		}
+		if r.output == "json" || len(files) == 0 {
+			return r.result(api.LinkFileList{Files: files}, "none in this cluster; the other one has its own list", nil)
+		}
+		t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(t, "STATE\tSIZE\tPATH\tREASON")
+		for _, f := range files {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.State, config.FormatBytes(f.SizeBytes), f.Path, f.Reason)
+		}
+		return t.Flush()
+	})
+	cmd.Flags().StringVar(&state, "state", "", "only files in this `STATE`: held or conflict")
+	completeFlag(cmd, "state", "held", "conflict")
+	return cmd
+}

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+func (a *app) pauseLinkCommand() *command {
+	return a.linkVerb(&command{
+		Use:     "pause LINK",
+		Short:   "Stop sending for a while",
+		Long:    "Stops sending in both directions. Changes are remembered, and sent after 'tiercel link resume'.",
+		Example: "  tiercel link pause west",
+	}, func(ctx context.Context, r *linkRun) error { return r.show(r.conn.ChangeLink(ctx, r.name, "pause")) })
+}
+
+func (a *app) resumeLinkCommand() *command {
+	return a.linkVerb(&command{
+		Use:     "resume LINK",
+		Short:   "Continue a paused link",
+		Long:    "Continues a paused link where it has stopped.",
+		Example: "  tiercel link resume west",
+	}, func(ctx context.Context, r *linkRun) error { return r.show(r.conn.ChangeLink(ctx, r.name, "resume")) })
+}
+
+func (a *app) compareLinkCommand() *command {
+	return a.linkVerb(&command{
+		Use:   "compare LINK",
+		Short: "Check that both clusters have the same files",
+		Long: `Compares all linked paths in the catalogs of both clusters, and waits for the result. Changes
+that are on their way do not count. The link repairs the differences, except that it leaves
+files alone that only the target has. The exit status is 1 if there were differences, or if
+files are held. It reads no content; 'tiercel scrub' does that in each cluster.`,
+		Example: "  tiercel link compare west",
+	}, func(ctx context.Context, r *linkRun) error {
+		l, err := r.await(ctx, "compare", func(l api.Link) bool { return !l.Comparing && l.Comparison != nil })
+		if err != nil {
+			return err
+		}
+		description := describeComparison(l.Comparison)
+		if l.Backlog.Files > 0 {
+			description += "; not sent yet: " + describeAmount(l.Backlog)
+		}
+		switch err := r.result(l, description, nil); {
+		case err != nil:
+			return err
+		case l.Comparison.Differences > 0:
+			return reported(model.CodeConflict, "%s", description)
+		case l.Held > 0:
+			return model.Errorf(model.CodeConflict, "", "%s cannot be sent; see 'tiercel link files %s'",
+				counted(int(l.Held), "file"), l.Name)
+		}
+		return nil
+	})
+}
+
+func (a *app) switchLinkCommand() *command {
+	return a.linkVerb(&command{
+		Use:   "switch LINK",
+		Short: "Reverse a healthy link without losing a write",
+		Long: `The source stops taking writes and sends what is left; then the target becomes the source.
+Run it in either cluster; it waits for the end. If the line breaks meanwhile, neither
+cluster takes writes until it is back, or until you run 'tiercel link promote' in one.`,
+		Example: "  tiercel link switch west",
+	}, func(ctx context.Context, r *linkRun) error {
+		l, err := r.await(ctx, "switch", func(l api.Link) bool { return !l.Switching })
+		return r.result(l, "this cluster is now the "+describeRole(l), err)
+	})
+}
+
+func (a *app) promoteLinkCommand() *command {
+	return a.linkVerb(&command{
+		Use:   "promote LINK",
+		Short: "Take writes in this cluster because the source is lost",
+		Long: `Makes this cluster the source at once, without the other one, and says up to which moment
+it has all changes. When the old source returns, it becomes the target and delivers what
+it had not sent. If both clusters run, use 'tiercel link switch'.`,
+		Example: "  tiercel link promote west --server https://west-1.example:8880",
+	}, func(ctx context.Context, r *linkRun) error {
+		l, err := r.conn.ChangeLink(ctx, r.name, "promote")
+		description := "this cluster is the " + describeRole(l)
+		if l.Promoted {
+			description += "\nit was promoted " + describePromotion(l)
+		}
+		return r.result(l, description, err)
+	})
+}
+
+// await sends a verb and waits until it is done. It gives up if the link is paused, or disconnected for --timeout.
+func (r *linkRun) await(ctx context.Context, verb string, done func(api.Link) bool) (api.Link, error) {
+	l, err := r.conn.ChangeLink(ctx, r.name, verb)
+	if err == nil && !done(l) && !l.Paused && !r.quiet {
+		r.complain(fmt.Sprintf("waiting for the link, which is %s; Ctrl-C ends only the wait", l.State))
+	}
+	for connected := time.Now(); err == nil && !done(l); l, err = r.conn.Link(ctx, r.name) {
+		switch {
+		case l.Paused:
+			return l, model.Errorf(model.CodeConflict, "",
+				"the link is paused; it will %s after 'tiercel link resume %s'", verb, r.name)
+		case l.Error == nil:
+			connected = time.Now()
+		case time.Since(connected) > r.timeout:
+			return l, model.Errorf(model.CodeUnavailable, "",
+				"the link is disconnected, and will %s when it has contact again: %s", verb, *l.Error)
+		}
+		select {
+		case <-ctx.Done():
+			return l, ctx.Err()
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
+	return l, err
+}

@@ -1,0 +1,75 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+// files answers with a page of the held files, followed by the conflicts. The place of a cursor is "state:after".
+func (r linkRequest) files(ctx context.Context) error {
+	states := cmp.Or(r.params["state"], "held,conflict")
+	if !slices.Contains([]string{"held", "conflict", "held,conflict", "conflict,held"}, states) {
+		return badQuery("the state %q must be held, conflict, or both with a comma between", clip(states))
+	}
+	limit, err := strconv.ParseInt(cmp.Or(r.params["limit"], strconv.Itoa(model.MaxListLimit)), 10, 32)
+	if err != nil || limit < 1 || limit > model.MaxListLimit {
+		return badQuery("the limit %q must be a number from 1 to %d", clip(r.params["limit"]), model.MaxListLimit)
+	}
+	place := "held:"
+	if cursor := r.params["cursor"]; cursor != "" {
+		place, err = decodeCursor(cursor, r.name, "link", states)
+	} else if states == "conflict" {
+		place = "conflict:"
+	}
+	out := api.LinkFileList{Files: []api.LinkFile{}}
+	if after, ok := strings.CutPrefix(place, "held:"); ok {
+		if place, err = r.appendHeld(ctx, &out, after, int(limit)); err == nil && place == "" && states != "held" {
+			place = "conflict:"
+		}
+	}
+	if after, ok := strings.CutPrefix(place, "conflict:"); ok && len(out.Files) < int(limit) {
+		place, err = r.appendConflicts(ctx, &out, after, int(limit)-len(out.Files))
+	}
+	if err != nil {
+		return err
+	}
+	if place != "" {
+		out.NextCursor = encodeCursor(r.name, "link", states, place)
+	}
+	return r.answerValue(out)
+}
+
+// appendHeld returns the place of the next held files, or "".
+func (r linkRequest) appendHeld(ctx context.Context, out *api.LinkFileList, after string, limit int) (string, error) {
+	page, err := r.links.Held(ctx, r.name, after, uint32(limit))
+	for _, e := range page.GetEntries() {
+		out.Files = append(out.Files, api.LinkFile{
+			Path: e.Path, State: "held", SizeBytes: int64(e.Row.GetSizeBytes()), Reason: e.Pending.GetReason(),
+		})
+	}
+	if page.GetNext() == "" {
+		return "", err
+	}
+	return "held:" + page.Next, err
+}
+
+// appendConflicts returns the place of the next conflicts, or "".
+func (r linkRequest) appendConflicts(ctx context.Context, out *api.LinkFileList, after string, limit int) (string, error) {
+	page, err := r.links.Conflicts(ctx, r.name, after, uint32(limit))
+	for _, f := range page.GetFiles() {
+		out.Files = append(out.Files, api.LinkFile{
+			Path: f.Path, State: "conflict", SizeBytes: int64(f.Row.GetSizeBytes()),
+			Reason: "the other cluster changed the file without knowing this version",
+		})
+	}
+	if page.GetNext() == "" {
+		return "", err
+	}
+	return "conflict:" + page.Next, err
+}

@@ -1,0 +1,143 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+// The modes of a link.
+const (
+	oneWay = "one_way"
+	twoWay = "two_way"
+)
+
+func newLink(s *messages.LinkStatus) api.Link {
+	row := s.Link
+	role, settings := row.Terms.GetRole(), row.Terms.GetSettings()
+	l := api.Link{
+		Name: row.Scope.Name, State: s.State, Role: s.Role, Peer: row.Peer, Mode: oneWay,
+		Tenant: row.Scope.Tenant, Prefixes: row.Scope.Prefixes,
+		Endpoints: append([]string{}, row.Dial.GetEndpoints()...), TokenName: row.Dial.GetTokenName(),
+		Limit: int64(settings.GetBytesPerSecond()), Paused: settings.GetPaused(),
+		Switching: role.GetSwitching(), Comparing: s.Comparing,
+		LagSeconds: float64(s.LagMs) / 1000, CompleteUntil: moment(s.CompleteUntilUnixMs),
+		Backlog: newLinkAmount(s.Backlog), Held: int64(s.Held), Conflicts: int64(s.Conflicts),
+		Copy:     api.LinkCopy{DoneBytes: int64(s.CopyDoneBytes), TotalBytes: int64(s.CopyTotalBytes)},
+		Promoted: role.GetPromoted(), PromotedUntil: moment(role.GetPromotedUntilUnixMs()),
+	}
+	if row.Scope.TwoWay {
+		l.Mode = twoWay
+	}
+	if s.Error != "" {
+		l.Error = &s.Error
+	}
+	if s.CopyEtaMs != 0 {
+		l.Copy.ETASeconds = new(float64(s.CopyEtaMs) / 1000)
+	}
+	if w := row.Report.GetWalk(); w != nil && (!w.First || w.Compares > 0) {
+		l.Comparison = &api.LinkComparison{
+			StartedAt: moment(w.StartedUnixMs), EndedAt: moment(w.EndedUnixMs),
+			Checked: int64(w.CheckedFiles), Differences: int64(w.Differences), OnlyInTarget: int64(w.OnlyInTarget),
+		}
+	}
+	return l
+}
+
+func newLinkAmount(b *messages.LinkBacklog) api.LinkAmount {
+	return api.LinkAmount{Files: int64(b.GetFiles()), Bytes: int64(b.GetBytes())}
+}
+
+// linksPatience is how long status and metrics wait for the links.
+const linksPatience = time.Second
+
+// knownLinks returns the links, or none if no master answers soon.
+func (s *Server) knownLinks() []*messages.LinkStatus {
+	if s.cfg.Links == nil {
+		return nil
+	}
+	if ready, _ := s.gw.Ready(); !ready {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.base, linksPatience)
+	defer cancel()
+	all, _ := s.cfg.Links.List(ctx) // the status reports a missing master by itself
+	return all
+}
+
+// warnOfLinks adds the links that need attention to a status that a master has just answered.
+func (s *Server) warnOfLinks(a *api.ClusterStatus) {
+	if a.Unchecked || a.State == "no_master" {
+		return
+	}
+	for _, l := range s.knownLinks() {
+		warn := func(format string, detail any) {
+			a.Warnings = append(a.Warnings, fmt.Sprintf(format, l.Link.Scope.Name, detail))
+		}
+		if l.Error != "" {
+			warn("the link %s is disconnected (%s); see 'tiercel link show %[1]s'", l.Error)
+		}
+		if l.Held > 0 {
+			warn("the link %s cannot send %d of its files; run 'tiercel link files %[1]s' in both clusters", l.Held)
+		}
+		if l.Conflicts > 0 {
+			warn("the link %s has conflicts (%d); run 'tiercel link files %[1]s' in both clusters", l.Conflicts)
+		}
+		if a.State == "healthy" && (l.Error != "" || l.Held > 0) {
+			a.State = "degraded"
+		}
+	}
+}
+
+// linkGauges are the metrics of each link. A cluster has at most 64 links, which bounds the label.
+var linkGauges = []struct {
+	desc  *prometheus.Desc
+	value func(api.Link) float64
+}{
+	{linkDesc("lag_seconds", "Age of the oldest change that may not have arrived."),
+		func(l api.Link) float64 { return l.LagSeconds }},
+	{linkDesc("backlog_files", "Changed paths that were not sent yet."),
+		func(l api.Link) float64 { return float64(l.Backlog.Files) }},
+	{linkDesc("backlog_bytes", "Content that was not sent yet."),
+		func(l api.Link) float64 { return float64(l.Backlog.Bytes) }},
+	{linkDesc("held_files", "Files that cannot be sent."),
+		func(l api.Link) float64 { return float64(l.Held) }},
+	{linkDesc("conflict_files", "Versions that lost a conflict and are kept."),
+		func(l api.Link) float64 { return float64(l.Conflicts) }},
+	{linkDesc("connected", "1 while the two clusters have contact, otherwise 0."),
+		func(l api.Link) float64 {
+			if l.Error != nil {
+				return 0
+			}
+			return 1
+		}},
+}
+
+func linkDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc("tiercel_link_"+name, help, []string{"link"}, nil)
+}
+
+// linkCollector reads the links for each scrape.
+type linkCollector struct{ s *Server }
+
+// Describe implements prometheus.Collector.
+func (linkCollector) Describe(out chan<- *prometheus.Desc) {
+	for _, g := range linkGauges {
+		out <- g.desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c linkCollector) Collect(out chan<- prometheus.Metric) {
+	for _, status := range c.s.knownLinks() {
+		l := newLink(status)
+		for _, g := range linkGauges {
+			out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(l), l.Name)
+		}
+	}
+}

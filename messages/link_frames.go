@@ -1,0 +1,107 @@
+package messages
+
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"tiercel/cluster/model"
+)
+
+// Between clusters, a LinkCall or LinkAnswer is a sequence of frames, each preceded by its length as a varint. The first
+// frame is the message without the bodies of its pieces. One frame for each body follows, so content is never copied.
+const (
+	// LinkContentType is the media type of the frames.
+	LinkContentType = "application/vnd.tiercel.link"
+	// MaxLinkBytes bounds the frames of one message: 8 MiB of content, and the attributes of its files.
+	MaxLinkBytes = 16 << 20
+	// LinkBulkBytes is the size above which a call waits for its turn. Calls without content are smaller.
+	LinkBulkBytes = 512 << 10
+	// LinkUnreachable is the reason in the details of an error when no node of the other cluster has answered.
+	LinkUnreachable = "link_unreachable"
+)
+
+// LinkMessage is a *LinkCall or a *LinkAnswer.
+type LinkMessage interface {
+	proto.Message
+	carried() []*LinkPiece
+}
+
+func (c *LinkCall) carried() []*LinkPiece   { return c.GetStore().GetPieces() }
+func (a *LinkAnswer) carried() []*LinkPiece { return a.GetPieces() }
+
+// EncodeLink returns the frames of m and their total size. They share the bodies of its pieces. No other goroutine may
+// use the pieces during the call.
+func EncodeLink(m LinkMessage) (chunks [][]byte, size int, err error) {
+	frames := [][]byte{nil}
+	for _, p := range m.carried() {
+		frames, p.Body = append(frames, p.Body), nil
+	}
+	frames[0], err = proto.Marshal(m)
+	for i, p := range m.carried() {
+		p.Body = frames[i+1]
+	}
+	for _, frame := range frames {
+		chunks = append(chunks, protowire.AppendVarint(nil, uint64(len(frame))), frame)
+		size += protowire.SizeBytes(len(frame))
+	}
+	return chunks, size, err
+}
+
+// Two bytes on the wire can become a struct of about decodedFieldBytes, so fields are counted before they are decoded.
+const (
+	decodedFieldBytes = 256
+	maxDecodedFields  = 1 << 18
+)
+
+// DecodeLink reads frames into m, whose pieces then point into data. admit is first asked for the memory that decoding
+// takes, and its error is returned. Malformed frames are invalid_argument.
+func DecodeLink(data []byte, m LinkMessage, admit func(bytes int64) error) error {
+	head, n := protowire.ConsumeBytes(data)
+	fields := countFields(head, m.ProtoReflect().Descriptor())
+	if n < 0 || fields > maxDecodedFields {
+		return errLinkFrames()
+	}
+	if err := admit(int64(len(head) + fields*decodedFieldBytes)); err != nil {
+		return err
+	}
+	if proto.Unmarshal(head, m) != nil {
+		return errLinkFrames()
+	}
+	for _, p := range m.carried() {
+		data = data[n:]
+		if p.Body, n = protowire.ConsumeBytes(data); n < 0 {
+			return errLinkFrames()
+		}
+		p.Body = p.Body[:len(p.Body):len(p.Body)]
+	}
+	if n != len(data) {
+		return errLinkFrames()
+	}
+	return nil
+}
+
+func errLinkFrames() error {
+	return model.Errorf(model.CodeInvalidArgument, "link", "the body is not a message of a linked cluster")
+}
+
+// countFields counts the nested messages and list items of an encoded message, up to its first malformed field. The
+// messages of links are not recursive, which bounds the depth.
+func countFields(data []byte, of protoreflect.MessageDescriptor) (count int) {
+	for {
+		number, kind, size := protowire.ConsumeField(data)
+		if size < 0 {
+			return count
+		}
+		switch field := of.Fields().ByNumber(number); {
+		case field == nil || kind != protowire.BytesType:
+		case field.Message() != nil:
+			_, _, tag := protowire.ConsumeTag(data)
+			nested, _ := protowire.ConsumeBytes(data[tag:])
+			count += 1 + countFields(nested, field.Message())
+		case field.IsList():
+			count++
+		}
+		data = data[size:]
+	}
+}
