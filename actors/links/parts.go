@@ -2,7 +2,6 @@ package links
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"hash/crc32"
 	"path"
@@ -28,8 +27,7 @@ type upload struct {
 }
 
 func newUpload(ref *messages.LinkRef, entry *messages.LinkEntry) upload {
-	sum := sha256.Sum256([]byte(entry.Path))
-	return upload{ref.Tenant, fmt.Sprintf("link-%x", sum[:16]), entry}
+	return upload{ref.Tenant, link.UploadID(entry.Path), entry}
 }
 
 func (u upload) directory() string { return model.PartsDir + u.id }

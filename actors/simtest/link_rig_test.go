@@ -265,7 +265,9 @@ func (s *site) restore(backup siteBackup, recovered bool) {
 	}
 	if recovered {
 		s.loseTheLog(w.t, false)
-		_, err := recovery.Recover(s.recoverOptions(s.hosts[0], true))
+		opt := s.recoverOptions(s.hosts[0], true)
+		opt.LeaveOut = true // content beyond the journal counts as forgotten, and a quota may have no room for it
+		_, err := recovery.Recover(opt)
 		require.NoError(w.t, err)
 	}
 	for _, h := range s.hosts {

@@ -3,6 +3,7 @@ package simtest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -84,6 +85,7 @@ func TestLink_MovesAndChangesOfTierSendNoContent(t *testing.T) {
 func TestLink_ALargeFileKeepsToTheBandwidthAndResumesAfterBothSitesLostPower(t *testing.T) {
 	const size = 60 * pieceBytes
 	eachDirection(t, linkParams{seed: 4, limit: 8 * pieceBytes}, func(t *testing.T, w *twoSites, from, to *site) {
+		to.must(func(n *siteNode) error { return n.setQuota(size * 5 / 4) }) // its parts must not count twice
 		file := from.change("large", writing(size))
 		w.until("most of it is sent", func() bool { return w.wan.content > size*3/4 })
 		from.everybody(true)
@@ -106,6 +108,30 @@ func TestLink_FilesOverTheQuotaAreHeldAndStopNoOthers(t *testing.T) {
 		to.must(func(n *siteNode) error { return n.setQuota(0) })
 		w.endsWith(files)
 	})
+}
+
+func TestLink_ALargeFileOverTheQuotaDoesNotFillItWithParts(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 14})
+	w.b.must(func(n *siteNode) error { return n.setQuota(12 * pieceBytes) })
+	w.a.change("large", writing(hugeBytes))
+	w.a.reach(link.StateHeld)
+	small := w.a.change("small", writing(smallBytes))
+	w.until("the small file arrives", func() bool { return w.b.due[small] != "" })
+	require.Equal(t, smallBytes, w.wan.content)
+}
+
+func TestLink_AWalkOfSeveralPagesFindsTheFilesOfBothSites(t *testing.T) {
+	w := newTwoSites(t, linkParams{seed: 15, twoWay: true})
+	var files []*edit
+	for i := range 340 { // a page holds about 140 of these paths; first b has more of them, then a
+		s := w.a
+		if (i < 170) == (i%10 != 0) {
+			s = w.b
+		}
+		files = append(files, s.change(fmt.Sprintf("%03d%s", i, strings.Repeat("/directory", 95)), writing(1)))
+	}
+	w.addLink()
+	w.endsWith(files)
 }
 
 func TestLink_AWriteThatArrivesAfterItsDeletionStaysDeleted(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/messages"
 )
@@ -102,18 +103,25 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n in
 	if from := in.Pending.GetMovedFrom(); !link.HasContent(local.Row, in) && link.Covers(l.row.Scope, tenant, from) {
 		source = c.linkEntry(l, from)
 	}
-	var charge int64
+	verdict := messages.LinkVerdict_LINK_SEND
 	switch has := !source.Lost && link.HasContent(source.Row, in); {
-	case in.Row == nil:
-	case has && source.Row.Tier == in.Row.Tier:
-		charge = quota.Charge(c.cluster, in.Row.Tier, in.Row.SizeBytes)
+	case in.Row == nil, has && source.Row.Tier == in.Row.Tier:
+		verdict = messages.LinkVerdict_LINK_DONE
 	case has && source == local:
-		return messages.LinkVerdict_LINK_REUSE
-	default:
-		return messages.LinkVerdict_LINK_SEND
+		verdict = messages.LinkVerdict_LINK_REUSE
 	}
-	if c.checkRoom(l, in, local, charge) != nil {
+	var charge int64
+	if in.Row != nil {
+		charge = quota.Charge(c.cluster, in.Row.Tier, in.Row.SizeBytes)
+	}
+	// A file that cannot fit is not begun: its parts would take the room of all others. One that was begun goes on,
+	// because its parts count already.
+	done := verdict == messages.LinkVerdict_LINK_DONE
+	if c.checkRoom(l, in, local, charge) != nil && (done || c.fileAt(fileKey(tenant, model.UploadsDir+link.UploadID(in.Path))) == nil) {
 		return messages.LinkVerdict_LINK_NO_QUOTA
+	}
+	if !done {
+		return verdict
 	}
 	if in.Row == nil {
 		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path}) // without a file, only the tombstone is left

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -89,6 +90,12 @@ func CheckScope(s *messages.LinkScope) error {
 		}
 	}
 	return model.CheckTenant(s.Tenant)
+}
+
+// UploadID returns the id of the multipart upload in which a large file arrives.
+func UploadID(path string) string {
+	sum := sha256.Sum256([]byte(path))
+	return fmt.Sprintf("link-%x", sum[:16])
 }
 
 // ConflictsDir returns the directory in which a link keeps the versions that lost a conflict.
