@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -38,7 +39,7 @@ func versionAsked(query []byte) (uint64, error) {
 		case "version":
 			return parseVersion(p.value)
 		case "at", "versionId": // other parameters are ignored, but these must not get the current version
-			return 0, badQuery("an old version is read with ?version=NUMBER; GET /versions?prefix=PATH&at=TIME tells the number")
+			return 0, badQuery("an old version is read with ?version=NUMBER; GET /versions?path=PATH&at=TIME tells the number")
 		}
 	}
 	return 0, err
@@ -96,7 +97,7 @@ func (c *call) restoreVersion() (err error) {
 
 // listVersions answers GET /versions: all versions, or with ?at= those that were current at one moment.
 func (c *call) listVersions() error {
-	q, err := strictQuery(c.query, "prefix", "delimiter", "at", "limit", "cursor")
+	q, err := strictQuery(c.query, "path", "prefix", "delimiter", "at", "limit", "cursor")
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (c *call) listVersions() error {
 				Path: f.Path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), Version: row.VersionID(),
 				ETag: string(appendETag(nil, row.Version, row.Crc32C)), ModifiedAt: moment(row.ModifiedUnixMs),
 			},
-			Current: !row.Old(), DeleteMarker: row.DeleteMarker, StoredAt: stampTime(row.StoredStamp),
+			Current: !row.Old(), DeleteMarker: row.DeleteMarker, StoredAt: stampTime(row.StoredStamp), RestoredFrom: row.RestoredFrom,
 		})
 	}
 	if reply.Next != "" { // the cursor holds the moment, so that all pages of "now" show the same one
@@ -133,6 +134,12 @@ func (c *call) readVersionList(q map[string]string, scope string) (*messages.Lis
 	req, err := c.firstPage(q)
 	if err != nil {
 		return nil, err
+	}
+	if path, given := q["path"]; given {
+		if req.Prefix != "" || model.CheckStoredPath(path) != nil {
+			return nil, badQuery("path must name one file, and excludes prefix")
+		}
+		req.Prefix, req.OnePath = path, true
 	}
 	// A catalog that is behind would show another state for the same moment, so the listing waits for a master.
 	req.Of, req.Header = messages.List_MOMENT, &messages.Header{CheckedOnly: true}

@@ -1884,6 +1884,7 @@ type List struct {
 	// its group if it has one.
 	AfterVersion  uint64 `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
 	AtUnixUs      int64  `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
+	OnePath       bool   `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
 	DirectoryFile string `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1980,6 +1981,13 @@ func (x *List) GetAtUnixUs() int64 {
 		return x.AtUnixUs
 	}
 	return 0
+}
+
+func (x *List) GetOnePath() bool {
+	if x != nil {
+		return x.OnePath
+	}
+	return false
 }
 
 func (x *List) GetDirectoryFile() string {
@@ -14371,7 +14379,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\aextents\x18\x03 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
-	"\x04away\x18\x06 \x03(\tR\x04away\"\xf1\x02\n" +
+	"\x04away\x18\x06 \x03(\tR\x04away\"\x8c\x03\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -14382,7 +14390,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x02of\x18\a \x01(\x0e2\x13.tiercel.v1.List.OfR\x02of\x12#\n" +
 	"\rafter_version\x18\b \x01(\x04R\fafterVersion\x12\x1c\n" +
 	"\n" +
-	"at_unix_us\x18\t \x01(\x03R\batUnixUs\x12%\n" +
+	"at_unix_us\x18\t \x01(\x03R\batUnixUs\x12\x19\n" +
+	"\bone_path\x18\v \x01(\bR\aonePath\x12%\n" +
 	"\x0edirectory_file\x18\n" +
 	" \x01(\tR\rdirectoryFile\"4\n" +
 	"\x02Of\x12\t\n" +

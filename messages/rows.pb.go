@@ -403,6 +403,7 @@ type FileRow struct {
 	Meta            map[string]string      `protobuf:"bytes,10,rep,name=meta,proto3" json:"meta,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	TierAsked       uint32                 `protobuf:"varint,11,opt,name=tier_asked,json=tierAsked,proto3" json:"tier_asked,omitempty"`          // 0: the path's default
 	FirstVersion    uint64                 `protobuf:"varint,12,opt,name=first_version,json=firstVersion,proto3" json:"first_version,omitempty"` // the version id, if that is not `version`: the row was made current again, or retiered
+	RestoredFrom    uint64                 `protobuf:"varint,19,opt,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"` // id of the old version whose content and attributes it has; 0: none
 	Versioned       bool                   `protobuf:"varint,13,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // written while versioning was enabled; otherwise S3 calls it the null version
 	DeleteMarker    bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // stands for a deletion and has no content
 	// When it became the current version, and when it was replaced, on its tenant's VersionClock. 0: before versioning
@@ -525,6 +526,13 @@ func (x *FileRow) GetTierAsked() uint32 {
 func (x *FileRow) GetFirstVersion() uint64 {
 	if x != nil {
 		return x.FirstVersion
+	}
+	return 0
+}
+
+func (x *FileRow) GetRestoredFrom() uint64 {
+	if x != nil {
+		return x.RestoredFrom
 	}
 	return 0
 }
@@ -1048,6 +1056,7 @@ type VersionClock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NewestStamp   uint64                 `protobuf:"varint,1,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`
 	EraStarts     []uint64               `protobuf:"varint,2,rep,packed,name=era_starts,json=eraStarts,proto3" json:"era_starts,omitempty"` // the first stamp of each era after the first
+	EditedAt      uint64                 `protobuf:"varint,3,opt,name=edited_at,json=editedAt,proto3" json:"edited_at,omitempty"`           // log index of the newest change of a rule, or deletion of a version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1096,6 +1105,13 @@ func (x *VersionClock) GetEraStarts() []uint64 {
 	return nil
 }
 
+func (x *VersionClock) GetEditedAt() uint64 {
+	if x != nil {
+		return x.EditedAt
+	}
+	return 0
+}
+
 // versioning row: p/<tenant>\0<prefix>. The rule with the longest prefix applies to a path.
 // null row: n/<tenant>\0<path> -> id of the path's old version that is not `versioned`, 16 hex
 type VersioningRow struct {
@@ -1103,7 +1119,7 @@ type VersioningRow struct {
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // a directory, with "/" at its end
 	State         VersioningState        `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
 	KeepSeconds   uint64                 `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`       // how long a replaced version is kept; 0: for ever
-	CompleteStamp uint64                 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // every version that was current at this stamp or later is still kept
+	CompleteStamp uint64                 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1166,6 +1182,51 @@ func (x *VersioningRow) GetCompleteStamp() uint64 {
 	return 0
 }
 
+// expired row: h/<tenant>. Where the history of a tenant has gaps because versions have expired.
+type ExpiredRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Gaps          []*ExpiredRow_Gap      `protobuf:"bytes,1,rep,name=gaps,proto3" json:"gaps,omitempty"` // by prefix; none begins with another
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiredRow) Reset() {
+	*x = ExpiredRow{}
+	mi := &file_messages_rows_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiredRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiredRow) ProtoMessage() {}
+
+func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
+func (*ExpiredRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
 // expiry row: x. Its clock counts the time for which masters have run, so a wrong date expires nothing.
 type ExpiryRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1179,7 +1240,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1252,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1265,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1248,7 +1309,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1321,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1334,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1314,7 +1375,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1387,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1400,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1370,7 +1431,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1443,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1456,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1447,7 +1508,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1520,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1533,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -1536,7 +1597,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1609,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1561,7 +1622,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -1691,7 +1752,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1764,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1777,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -1800,7 +1861,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1873,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1886,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -1999,7 +2060,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2072,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2085,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2069,7 +2130,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2142,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2155,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2219,7 +2280,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2292,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2305,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2289,7 +2350,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2362,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2375,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -2471,7 +2532,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2544,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2557,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -2637,7 +2698,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2710,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2723,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -2699,7 +2760,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2772,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2785,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -2770,7 +2831,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2782,7 +2843,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2795,7 +2856,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -2868,7 +2929,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2880,7 +2941,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2893,7 +2954,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -2980,6 +3041,58 @@ func (x *CommandResult) GetDeleteMarker() bool {
 	return false
 }
 
+type ExpiredRow_Gap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                               // of the paths
+	BeforeStamp   uint64                 `protobuf:"varint,2,opt,name=before_stamp,json=beforeStamp,proto3" json:"before_stamp,omitempty"` // versions that were current before it may be missing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiredRow_Gap) Reset() {
+	*x = ExpiredRow_Gap{}
+	mi := &file_messages_rows_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiredRow_Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiredRow_Gap) ProtoMessage() {}
+
+func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
+func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{9, 0}
+}
+
+func (x *ExpiredRow_Gap) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *ExpiredRow_Gap) GetBeforeStamp() uint64 {
+	if x != nil {
+		return x.BeforeStamp
+	}
+	return 0
+}
+
 var File_messages_rows_proto protoreflect.FileDescriptor
 
 const file_messages_rows_proto_rawDesc = "" +
@@ -2995,7 +3108,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xb4\x05\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xd9\x05\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3011,7 +3124,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	" \x03(\v2\x1d.tiercel.v1.FileRow.MetaEntryR\x04meta\x12\x1d\n" +
 	"\n" +
 	"tier_asked\x18\v \x01(\rR\ttierAsked\x12#\n" +
-	"\rfirst_version\x18\f \x01(\x04R\ffirstVersion\x12\x1c\n" +
+	"\rfirst_version\x18\f \x01(\x04R\ffirstVersion\x12#\n" +
+	"\rrestored_from\x18\x13 \x01(\x04R\frestoredFrom\x12\x1c\n" +
 	"\tversioned\x18\r \x01(\bR\tversioned\x12#\n" +
 	"\rdelete_marker\x18\x0e \x01(\bR\fdeleteMarker\x12!\n" +
 	"\fstored_stamp\x18\x0f \x01(\x04R\vstoredStamp\x12%\n" +
@@ -3074,16 +3188,23 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\alimited\x18\x04 \x01(\bR\alimited\x12)\n" +
 	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x12=\n" +
 	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x125\n" +
-	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"P\n" +
+	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"m\n" +
 	"\fVersionClock\x12!\n" +
 	"\fnewest_stamp\x18\x01 \x01(\x04R\vnewestStamp\x12\x1d\n" +
 	"\n" +
-	"era_starts\x18\x02 \x03(\x04R\teraStarts\"\xa4\x01\n" +
+	"era_starts\x18\x02 \x03(\x04R\teraStarts\x12\x1b\n" +
+	"\tedited_at\x18\x03 \x01(\x04R\beditedAt\"\xa4\x01\n" +
 	"\rVersioningRow\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
 	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
-	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"u\n" +
+	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"~\n" +
+	"\n" +
+	"ExpiredRow\x12.\n" +
+	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x1a@\n" +
+	"\x03Gap\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12!\n" +
+	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"u\n" +
 	"\tExpiryRow\x12\x1d\n" +
 	"\n" +
 	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x17\n" +
@@ -3354,7 +3475,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -3370,58 +3491,61 @@ var file_messages_rows_proto_goTypes = []any{
 	(*TenantRow)(nil),        // 11: tiercel.v1.TenantRow
 	(*VersionClock)(nil),     // 12: tiercel.v1.VersionClock
 	(*VersioningRow)(nil),    // 13: tiercel.v1.VersioningRow
-	(*ExpiryRow)(nil),        // 14: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 15: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 16: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 17: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 18: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 19: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 20: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 21: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 22: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 23: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 24: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 25: tiercel.v1.Settings
-	(*JobRow)(nil),           // 26: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 27: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 28: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 29: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 30: tiercel.v1.CommandResult
-	nil,                      // 31: tiercel.v1.FileRow.MetaEntry
-	nil,                      // 32: tiercel.v1.CommandResult.DetailsEntry
+	(*ExpiredRow)(nil),       // 14: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),        // 15: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 16: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 17: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 18: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 19: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 20: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 21: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 22: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 23: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 24: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 25: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 26: tiercel.v1.Settings
+	(*JobRow)(nil),           // 27: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 28: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 29: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 30: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 31: tiercel.v1.CommandResult
+	nil,                      // 32: tiercel.v1.FileRow.MetaEntry
+	(*ExpiredRow_Gap)(nil),   // 33: tiercel.v1.ExpiredRow.Gap
+	nil,                      // 34: tiercel.v1.CommandResult.DetailsEntry
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	31, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	32, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	5,  // 2: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 3: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	8,  // 4: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	9,  // 5: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
 	12, // 6: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
 	1,  // 7: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	16, // 8: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	30, // 9: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	30, // 10: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 11: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	20, // 12: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 13: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 14: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	29, // 15: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	28, // 16: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	25, // 17: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	23, // 18: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	24, // 19: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	22, // 20: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	24, // 21: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	3,  // 22: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 23: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	27, // 24: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	32, // 25: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	33, // 8: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	17, // 9: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	31, // 10: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	31, // 11: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 12: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	21, // 13: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 14: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 15: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	30, // 16: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	29, // 17: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	26, // 18: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	24, // 19: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	25, // 20: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	23, // 21: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	25, // 22: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	3,  // 23: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 24: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	28, // 25: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	34, // 26: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -3436,7 +3560,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

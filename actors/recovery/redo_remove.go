@@ -99,6 +99,9 @@ func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
 		} else if !t.Row.Limited && now.GetLimited() {
 			r.named = append(r.named, fmt.Sprintf("tenant %s had no limit", t.Name))
 		}
+		if t.Row.VersionClock.GetEditedAt() >= r.part.From {
+			r.named = append(r.named, fmt.Sprintf("tenant %s changed versioning rules or deleted versions; look at `tiercel versioning`", t.Name))
+		}
 	}
 	if r.part.Cluster.GetSettings().GetVersion() >= r.part.From {
 		r.named = append(r.named, "the settings of the cluster were changed; look at `tiercel config get`")

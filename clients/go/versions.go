@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"tiercel/httpapi/api"
 )
@@ -23,13 +24,17 @@ func (c *Client) SetVersioning(ctx context.Context, change api.VersioningChange)
 	return ask[api.VersioningRules](ctx, c, order{op: "versioning " + change.Prefix, method: http.MethodPut, path: "/versioning", body: change})
 }
 
-// Versions yields versions of the files whose paths begin with prefix: by path, and for each path newest first. If at
+// Versions yields versions of one file, or of all files below a path that ends with "/", for each newest first. If at
 // is empty it yields all versions and delete markers. Otherwise it yields the versions that were current at that
 // moment, or conflict if versioning has not kept them all. It ends after an error.
-func (c *Client) Versions(ctx context.Context, prefix string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
+func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
+	by := "path"
+	if strings.HasSuffix(path, "/") {
+		by = "prefix"
+	}
 	return func(yield func(api.FileVersion, error) bool) {
 		for cursor, more := "", true; more; more = cursor != "" {
-			page, err := get[api.VersionListing](ctx, c, "list "+prefix, "/versions", given("prefix", prefix, "at", string(at), "cursor", cursor))
+			page, err := get[api.VersionListing](ctx, c, "list "+path, "/versions", given(by, path, "at", string(at), "cursor", cursor))
 			if err != nil {
 				yield(api.FileVersion{}, err)
 				return

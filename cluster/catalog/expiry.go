@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +84,7 @@ func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResu
 	x.RunningMs += min(expire.GetElapsedMs(), 2*x.StepMs)
 	x.Cursor = cmp.Or(x.Cursor, prefixFile)
 	res := &messages.CommandResult{Version: e.index}
+	gaps := map[string][]*gap{}
 	for range expiryRowsPerEntry {
 		key, _ := c.seek(x.Cursor)
 		if !strings.HasPrefix(key, prefixFile) {
@@ -95,12 +98,15 @@ func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResu
 			continue
 		}
 		if row.Old() {
-			c.completeFrom(tenant, c.ruleFor(tenant, path), row.ReplacedStamp)
+			gaps[tenant] = append(gaps[tenant], gapOf(path, row))
 		} else {
 			c.noteRemoval(e, tenant)
 		}
 		c.dropRow(tenant, path, row)
 		res.Id++
+	}
+	for _, tenant := range slices.Sorted(maps.Keys(gaps)) {
+		c.addGaps(tenant, gaps[tenant])
 	}
 	c.setRow(keyExpiry, x)
 	return res

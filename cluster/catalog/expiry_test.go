@@ -45,7 +45,8 @@ func TestExpire_RemovesOldVersionsByTheirOwnRuleAndNeverEarly(t *testing.T) {
 
 	r.pass(30 * time.Second)
 	assert.Equal(t, []string{"/a=2", "/a=1", "/m/replaced=2", "/z=2", "/z=1"}, r.versions())
-	assert.Contains(t, r.moment("/", before).Error.GetMessage(), "/m/ has all versions only since")
+	assert.Contains(t, r.moment("/", before).Error.GetMessage(), "/ has all versions only since")
+	assert.Contains(t, r.moment("/m/", before).Error.GetMessage(), "/m/ has all versions only since")
 }
 
 func TestExpire_DoesBoundedWorkAndContinues(t *testing.T) {
@@ -105,7 +106,7 @@ func TestExpire_GetsPastVersionsThatStay(t *testing.T) {
 	assert.Nil(t, r.c.Version("default", "/short/a", id), "the round never reaches this version")
 }
 
-// The marker ages from an earlier time than the version below it, because the steps of the clock have become shorter.
+// The steps of the clock become shorter between two versions. They must still expire in order.
 func TestExpire_KeepsADeleteMarkerWhileItHidesAVersion(t *testing.T) {
 	r := versionedRig(t)
 	r.mustDo(r.put("/a", 1))
@@ -113,7 +114,7 @@ func TestExpire_KeepsADeleteMarkerWhileItHidesAVersion(t *testing.T) {
 	r.mustDo(versioning("/", enabled, 1))
 	r.mustDo(deleteFile("/a", nil))
 	r.pass(10 * time.Second)
-	assert.Equal(t, []string{"/a=deleted", "/a=1"}, r.versions())
+	assert.Equal(t, []string{"/a=deleted", "/a=2", "/a=1"}, r.versions(), "no version expires before an older one")
 	r.pass(time.Minute)
 	assert.Empty(t, r.versions())
 }

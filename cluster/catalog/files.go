@@ -178,6 +178,9 @@ func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileR
 
 // replaceFile stores a checked row and releases what old referred to, unless versioning keeps it.
 func (c *Catalog) replaceFile(e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow) *messages.CommandResult {
+	if sameContent(file, old) {
+		row.Meta = old.Meta // its tags may have changed while the content was copied
+	}
 	switch {
 	case c.ruleFor(file.Tenant, file.Path) == nil:
 	case sameContent(file, old):

@@ -16,6 +16,7 @@ const (
 
 	prefixFile        = "f/"
 	prefixJob         = "b/"
+	prefixExpired     = "h/"
 	prefixGarbage     = "g/"
 	prefixIdempotency = "i/"
 	prefixAge         = "j/"

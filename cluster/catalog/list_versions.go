@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -19,12 +21,17 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	h := history{c: c, m: m, reply: reply, groups: lister{prefix: m.Prefix, delimiter: m.Delimiter}}
 	switch {
 	case m.Of == messages.List_RULES:
-		reply.Rules = c.Rules(m.Tenant, cmp.Or(m.Prefix, "/"))
+		expired := c.expiredOf(m.Tenant)
+		for _, rule := range c.Rules(m.Tenant, cmp.Or(m.Prefix, "/")) {
+			rule = proto.CloneOf(rule)
+			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix))
+			reply.Rules = append(reply.Rules, rule)
+		}
 	case m.Of == messages.List_FILES && m.DirectoryFile == "":
 		reply.Files, reply.Prefixes, reply.Next = c.List(m.Tenant, m.Prefix, m.Delimiter, m.After, int(m.Limit))
 	case m.Of == messages.List_MOMENT:
 		var err error
-		if h.stamp, err = c.moment(m.Tenant, cmp.Or(m.Prefix, "/"), m.AtUnixUs); err != nil {
+		if h.stamp, err = c.moment(m); err != nil {
 			return &messages.ListReply{Error: messages.FromError(err)}
 		}
 		reply.AtUnixUs = messages.StampTime(h.stamp).UnixMicro()
@@ -36,21 +43,27 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 }
 
 // moment returns the stamp for a time, if every file that was below the prefix then is still kept.
-func (c *Catalog) moment(tenant, prefix string, unixMicros int64) (uint64, error) {
+func (c *Catalog) moment(m *messages.List) (uint64, error) {
+	tenant, prefix := m.Tenant, cmp.Or(m.Prefix, "/")
+	paths := prefix
+	if m.OnePath {
+		paths += oldEnd
+	}
 	if c.ruleFor(tenant, prefix) == nil {
 		return 0, model.Errorf(model.CodeConflict, "list",
 			"%s keeps no old versions, so it cannot be read as of one moment; switch them on with: tiercel versioning enable DIR", prefix)
 	}
-	stamp := stampAt(c.tenants[tenant].row.VersionClock, unixMicros)
-	for _, rule := range c.Rules(tenant, prefix) {
-		switch {
-		case !enabled(rule):
+	stamp := stampAt(c.tenants[tenant].row.VersionClock, m.AtUnixUs)
+	complete := expiredBefore(c.expiredOf(tenant), paths)
+	for _, rule := range c.Rules(tenant, paths) {
+		if complete = max(complete, rule.CompleteStamp); !enabled(rule) {
 			return 0, model.Errorf(model.CodeConflict, "list",
 				"versioning of %s is suspended, so it cannot be read as of one moment; read single versions instead", rule.Prefix)
-		case stamp < rule.CompleteStamp:
-			return 0, model.Errorf(model.CodeConflict, "list", "%s has all versions only since %s; ask for that moment or a later one",
-				rule.Prefix, messages.StampTime(rule.CompleteStamp).Format(time.RFC3339Nano))
 		}
+	}
+	if stamp < complete {
+		return 0, model.Errorf(model.CodeConflict, "list", "%s has all versions only since %s; ask for that moment or a later one",
+			prefix, messages.StampTime(complete).Format(time.RFC3339Nano))
 	}
 	return stamp, nil
 }
@@ -126,7 +139,7 @@ func (h *history) next(after string, below uint64) (name string, row *messages.F
 		from, _ = successor(group) // UTF-8 has no byte 0xff, so there is one
 	}
 	name = h.firstName(max(from, h.m.Prefix, "/"))
-	if name == "" || !strings.HasPrefix(name, h.m.Prefix) {
+	if name == "" || !strings.HasPrefix(name, h.m.Prefix) || h.m.OnePath && name != h.m.Prefix {
 		return "", nil
 	}
 	return name, h.c.Newest(h.m.Tenant, h.pathOf(name))

@@ -83,6 +83,7 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		row := &messages.VersioningRow{}
 		c.decode(prefix+rest, value, row)
 		c.cacheRule(tenant, row)
+	case prefixExpired: // read when it is needed
 	case prefixGarbage:
 		c.garbage++
 	case prefixWorker:

@@ -72,7 +72,8 @@ func (c *Catalog) Limited() []string {
 // be negative. It assumes that the replaced file is freed; if versioning keeps it, the commit may still be refused.
 func (c *Catalog) Raises(tenant, path string, fileTier uint32, size uint64) (row *messages.TenantRow, more int64) {
 	row, _ = c.Tenant(tenant)
-	return row, quota.Charge(c.cluster, fileTier, size) - quota.Charged(c.fileAt(fileKey(tenant, path)))
+	current := c.fileAt(fileKey(tenant, path))
+	return row, quota.Charge(c.cluster, fileTier, size) - max(quota.Charged(current), c.freedBy(tenant, path, current))
 }
 
 // StagedByLimited returns what the uploads of tenants with a limit have staged, by id.

@@ -25,6 +25,8 @@ func (a *audit) row(key, value string) {
 		a.fileRow(key, rest, value)
 	case prefixManifest:
 		a.manifestRow(key, rest, value)
+	case prefixExpired:
+		a.decode(key, value, &messages.ExpiredRow{})
 	case prefixGarbage:
 		id, okID := parseHex(rest, 16)
 		first, okFirst := parseHex(value, 8)

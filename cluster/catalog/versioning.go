@@ -68,6 +68,7 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 		rule.KeepSeconds = set.KeepSeconds
 	}
 	c.setRule(tenant, rule)
+	c.noteEdit(e, tenant)
 	c.expireWithin(rule.KeepSeconds)
 	return &messages.CommandResult{Version: e.index}
 }
@@ -92,11 +93,20 @@ func (c *Catalog) removeRule(e entry, tenant, prefix string) *messages.CommandRe
 	} else if key, _ := c.seek(old); strings.HasPrefix(key, old) {
 		return refuse("has_versions", "prefix", prefix)
 	}
+	c.noteEdit(e, tenant)
 	c.remove(ruleKey(tenant, prefix))
 	if delete(c.rules[tenant], prefix); len(c.rules[tenant]) == 0 {
 		delete(c.rules, tenant)
 	}
 	return &messages.CommandResult{Version: e.index}
+}
+
+// noteEdit records a change that cannot be made again if the cluster forgets it, so that operators can be told.
+func (c *Catalog) noteEdit(e entry, tenant string) {
+	if t := c.tenants[tenant]; t != nil && t.row.VersionClock != nil {
+		t.row.VersionClock.EditedAt = e.index
+		c.touch(t)
+	}
 }
 
 // completeFrom records that a rule lacks versions that were current before a stamp.

@@ -19,7 +19,10 @@ func (c *Catalog) Version(tenant, path string, id uint64) *messages.FileRow {
 	case id == 0 || id == row.VersionID() || id == row.GetVersion():
 		return row
 	case id != model.NullVersion:
-		return c.fileAt(oldKey(tenant, path, id))
+		if old := c.before(tenant, path, id+1); old.VersionID() == id || old.GetVersion() == id {
+			return old
+		}
+		return nil
 	case row != nil && !row.Versioned:
 		return row
 	}
@@ -106,7 +109,7 @@ func (c *Catalog) addVersion(e entry, tenant, path string, current, row *message
 // link stores a row as the current file or as an old version, as the row says.
 func (c *Catalog) link(tenant, path string, row *messages.FileRow) {
 	if row.Old() {
-		row.AgesFromMs = c.agesFrom()
+		row.AgesFromMs = max(c.agesFrom(), c.before(tenant, path, row.VersionID()).GetAgesFromMs()) // older ones expire first
 		if !row.Versioned {
 			c.set(nullKey(tenant, path), hex(row.VersionID(), 16))
 		}
@@ -141,7 +144,7 @@ func (c *Catalog) markDeleted(e entry, tenant, path string, current *messages.Fi
 // renew gives a row a new version and removes its place in a history.
 func renew(row *messages.FileRow, version uint64) {
 	row.Version, row.FirstVersion, row.Versioned = version, 0, false
-	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs = 0, 0, 0
+	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, 0, 0
 }
 
 // share gives a row references of its own to content that another row refers to. The records then count twice in the
@@ -209,6 +212,7 @@ func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messag
 // it becomes the current file. It keeps its id and gets a new version number, so the numbers of a path never fall.
 func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.FileRow) *messages.CommandResult {
 	c.noteRemoval(e, tenant)
+	c.noteEdit(e, tenant)
 	c.dropRow(tenant, path, row)
 	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
 		c.unlink(tenant, path, next)
@@ -224,10 +228,15 @@ func (c *Catalog) restoreVersion(e entry, tenant, path string, row *messages.Fil
 		return fileResult(row, row)
 	}
 	current := c.fileAt(fileKey(tenant, path))
+	if current != nil && c.displaced(tenant, path, current) == current {
+		return refuse("restore_suspended")
+	}
 	if refused := c.checkQuota(tenant, quota.Charged(row)-c.freedBy(tenant, path, current)); refused != nil {
 		return refused
 	}
+	from := row.VersionID()
 	row = c.copyOf(e, row)
+	row.RestoredFrom = from
 	row.ModifiedUnixMs = e.cmd.ProposedUnixMs // tools that compare times must see a change
 	return c.addVersion(e, tenant, path, current, row)
 }

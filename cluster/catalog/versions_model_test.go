@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -53,6 +54,8 @@ func (m *versionModel) step() (keepsHistory bool) {
 		do(changeVersion(messages.ChangeVersion_DELETE, path, stack[at].id))
 		m.stacks[path] = slices.Delete(stack, at, at+1)
 		return false
+	case kind <= 3 && at > 0 && stack[at].size >= 0 && m.state == suspended && there && stack[0].null:
+		m.refuses(model.CodeConflict, changeVersion(messages.ChangeVersion_RESTORE, path, stack[at].id)) // it would be lost
 	case kind <= 3 && at > 0 && stack[at].size >= 0:
 		do(changeVersion(messages.ChangeVersion_RESTORE, path, stack[at].id))
 		m.push(path, stack[at].size)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -111,14 +112,15 @@ func TestVersions_AnotherTierOrOtherTagsMakeNoVersionButOtherAttributesDo(t *tes
 	tags := changeVersion(messages.ChangeVersion_SET_META, "/parts/a", part.Version)
 	tags.GetChangeVersion().MetaName, tags.GetChangeVersion().MetaValue = "/tags", "a=b"
 	id := part.Version
+	r.mustDo(tags) // while the content is copied
 	part.Version = r.mustDo(retier).Version
-	r.mustDo(tags)
 	assert.Equal(t, []string{"/parts/a=700"}, r.versions())
 
 	f.Conditions, f.ContentType = nil, "text/plain"
 	r.mustDo(compose(f, part))
 	assert.Equal(t, []string{"/parts/a=700", "/parts/a=700"}, r.versions())
 	assert.Equal(t, map[string]string{"/tags": "a=b"}, r.c.Version("default", "/parts/a", id).Meta)
+	assert.Equal(t, id, r.c.Version("default", "/parts/a", part.Version).VersionID(), "the number that listings showed still finds it")
 }
 
 func TestVersioning_RulesAreForDirectoriesAndStayWhileTheyHaveVersions(t *testing.T) {
@@ -172,4 +174,27 @@ func TestPage_ListsTheFileOfADirectoryInTheDirectorysPlace(t *testing.T) {
 		assert.Equal(t, []string{"/b/d/.a=0"}, list("/b/d/.", ""))
 		assert.Equal(t, []string{"/b/e/=0"}, list("/b/e", "."))
 	}
+}
+
+func TestMoment_IsRefusedOnlyWhereVersionsAreMissing(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(versioning("/m/", enabled, 1))
+	r.mustDo(versioning("/m/x-tmp/", suspended))
+	r.mustDo(r.put("/m/x", 1))
+	r.mustDo(r.put("/m/quiet/a", 2))
+	var then int64
+	for round := range 2 {
+		then = r.moment("/m/quiet/", math.MaxInt64).AtUnixUs
+		for i := range 300 { // more than the catalog remembers one by one
+			r.index++
+			_, err := r.c.Apply(r.index, r.put(fmt.Sprint("/m/busy/", i), uint64(round)))
+			require.NoError(t, err)
+		}
+	}
+	r.pass(10 * time.Second)
+	for i := range 300 {
+		require.NotNil(t, r.moment(fmt.Sprint("/m/busy/", i), then).Error, i)
+	}
+	assert.Equal(t, []string{"/m/quiet/a=2"}, r.at("/m/quiet/", then))
+	assert.Equal(t, []string{"/m/x=1"}, r.listed(&messages.List{Prefix: "/m/x", OnePath: true, Of: messages.List_MOMENT, AtUnixUs: then}))
 }

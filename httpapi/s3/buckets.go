@@ -126,6 +126,9 @@ func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
 	if !empty {
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, bucket)
 	}
+	if err := c.abortAll(ctx, bucket); err != nil {
+		return f.failure(err)
+	}
 	if err := c.endVersioning(ctx, bucket); err != nil {
 		return f.failure(err)
 	}

@@ -69,7 +69,10 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 	if source == path && uint32(tier) == row.TierAsked {
 		switch same := !replaces && in.TaggingDirective != types.TaggingDirectiveReplace; {
 		case same && row.Old():
-			return c.restore(ctx, path, row)
+			// While versioning is suspended a restore is refused, and S3 wants an ordinary copy.
+			if restored, err := c.restore(ctx, path, row); model.CodeOf(err) != model.CodeConflict {
+				return restored, err
+			}
 		case same && !byVersion:
 			return nil, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
 		case !row.Old():

@@ -115,3 +115,24 @@ func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (o
 	}
 	return out, nil
 }
+
+// abortAll ends the multipart uploads of a bucket that is being deleted.
+func (c *caller) abortAll(ctx context.Context, bucket string) error {
+	for after, more := "", true; more; more = after != "" {
+		page, err := c.entries(ctx, &messages.List{Prefix: uploadsDir, After: after})
+		if err != nil {
+			return err
+		}
+		for _, file := range page.Files {
+			if file.Row.Meta[metaBucket] != bucket {
+				continue
+			}
+			if _, err := c.Store.Delete(ctx, c.tenant, file.Path, nil); err != nil && !isNotFound(err) {
+				return err
+			}
+			c.removeParts(ctx, file.Path[len(uploadsDir):])
+		}
+		after = page.Next
+	}
+	return nil
+}

@@ -199,7 +199,7 @@ func (f *files) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 		row, err = c.complete(ctx, path, in)
 	}
 	if err != nil { // another request may have done it meanwhile, or this one before, and its answer was lost
-		if done, unknown := c.completed(ctx, path, *in.UploadId); done != nil || unknown != nil {
+		if done, unknown := c.completed(ctx, path, in); done != nil || unknown != nil {
 			row, err = done, unknown
 		}
 	}
@@ -213,11 +213,17 @@ func (f *files) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 	return out, versionHeader(row), nil
 }
 
-// completed returns the object that an upload has become, if it is among the newest versions of its path, or nil.
-func (c *caller) completed(ctx context.Context, path, id string) (row *messages.FileRow, err error) {
-	page, err := c.entries(ctx, &messages.List{Prefix: path, Of: messages.List_VERSIONS, Limit: 100})
+// completed returns the object that the same request has made, if it is among the newest versions of its path, or nil.
+func (c *caller) completed(ctx context.Context, path string, in *s3.CompleteMultipartUploadInput) (row *messages.FileRow, err error) {
+	sums := md5.New()
+	for _, part := range in.MultipartUpload.Parts {
+		sum, _ := hex.DecodeString(strings.Trim(backend.GetStringFromPtr(part.ETag), `"`)) // a malformed one matches no object
+		sums.Write(sum)
+	}
+	etag := fmt.Sprintf("%x-%d", sums.Sum(nil), len(in.MultipartUpload.Parts))
+	page, err := c.entries(ctx, &messages.List{Prefix: path, OnePath: true, Of: messages.List_VERSIONS, Limit: 100})
 	for _, file := range page.GetFiles() {
-		if file.Path == path && file.Row.Meta[metaUpload] == id {
+		if file.Path == path && file.Row.Meta[metaUpload] == *in.UploadId && file.Row.Meta[metaETag] == etag {
 			row = file.Row // the oldest: later ones are copies of it
 		}
 	}

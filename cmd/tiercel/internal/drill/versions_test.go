@@ -40,6 +40,7 @@ func TestVersions(t *testing.T) {
 	c, addresses := s3Cluster(t, 1)
 	for name, test := range map[string]func(*versionedBucket){
 		"as-s3-clients-know-them":        (*versionedBucket).asS3,
+		"an-upload-ends-once":            (*versionedBucket).uploadEnds,
 		"a-directory-is-one-moment":      (*versionedBucket).oneMoment,
 		"versions-and-uploads-do-expire": (*versionedBucket).expiry,
 	} {
@@ -174,13 +175,47 @@ func (b *versionedBucket) oneMoment() {
 	assert.Contains(t, b.cli("rollback", dir, "--at", at, "--dry-run"), "3 files would change")
 	assert.Equal(t, []string{"a2", "b1", "d2"}, fetch("--at", "now"))
 	b.cli("rollback", dir, "--at", at)
+	assert.Contains(t, b.cli("rollback", dir, "--at", at, "--dry-run"), "no file would change")
 	b.cli("versioning", "rm", dir+"/a", *first)
 	assert.Equal(t, []string{"a1", "b1", "c1"}, fetch())
 	assert.Regexp(t, `(?s)current.*deleted.*old`, b.cli("versioning", "ls", dir+"/c"))
 }
 
+func (b *versionedBucket) uploadEnds() {
+	t, ctx, key := b.t, b.t.Context(), new("k")
+	begin := func() *string {
+		upload, err := b.s3.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: b.name, Key: key})
+		require.NoError(t, err)
+		return upload.UploadId
+	}
+	complete := func(id, etag *string) error {
+		parts := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{PartNumber: aws.Int32(1), ETag: etag}}}
+		_, err := b.s3.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: b.name, Key: key, UploadId: id, MultipartUpload: parts})
+		return err
+	}
+	id := begin()
+	part, err := b.s3.UploadPart(ctx, &s3.UploadPartInput{Bucket: b.name, Key: key, UploadId: id, PartNumber: aws.Int32(1), Body: strings.NewReader("x")})
+	require.NoError(t, err)
+	require.NoError(t, complete(id, part.ETag))
+	assert.NoError(t, complete(id, part.ETag), "the same again")
+	assert.ErrorContains(t, complete(id, new(strings.Repeat("0", 32))), "NoSuchUpload", "other parts")
+	b.put("k", "plain")
+	assert.Error(t, complete(new(""), part.ETag))
+
+	b.remove("k", nil)
+	begin()
+	_, err = b.s3.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: b.name})
+	require.NoError(t, err)
+	_, err = b.s3.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: b.name})
+	require.NoError(t, err)
+	left, err := b.s3.ListMultipartUploads(ctx, &s3.ListMultipartUploadsInput{Bucket: b.name})
+	require.NoError(t, err)
+	assert.Empty(t, left.Uploads, "they end with their bucket")
+}
+
 func (b *versionedBucket) expiry() {
 	t := b.t
+	defer b.cli("config", "set", "uploads.expire_after_seconds=604800")
 	b.cli("versioning", "enable", "/"+*b.name, "--keep", "1s")
 	b.put("k", "old")
 	current := b.put("k", "new")

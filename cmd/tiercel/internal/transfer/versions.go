@@ -3,6 +3,8 @@ package transfer
 import (
 	"context"
 	"iter"
+	"maps"
+	"slices"
 	"strings"
 
 	tiercel "tiercel/clients/go"
@@ -33,19 +35,24 @@ func (p Past) file(ctx context.Context, c *tiercel.Client, path string) (*api.Fi
 	return nil, nil
 }
 
-// versionsOfFile yields the versions of exactly one path. If the moment cannot be read there, it yields nothing: the
-// path may name a directory with a rule of its own, and otherwise listing that directory gives the same error.
+// versionsOfFile yields the versions of exactly one path. If the path names a directory with a rule of its own, it does
+// not matter whether the directory above can be read at that moment.
 func versionsOfFile(ctx context.Context, c *tiercel.Client, path string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
 	return func(yield func(api.FileVersion, error) bool) {
 		if strings.HasSuffix(path, "/") {
 			return
 		}
-		for v, err := range c.Versions(ctx, path, at) { // in byte order, a path comes before all that begin with it
-			if model.CodeOf(err) == model.CodeConflict || err == nil && v.Path != path || !yield(v, err) {
+		for v, err := range c.Versions(ctx, path, at) {
+			if model.CodeOf(err) == model.CodeConflict && hasRule(ctx, c, path+"/") || !yield(v, err) {
 				return
 			}
 		}
 	}
+}
+
+func hasRule(ctx context.Context, c *tiercel.Client, dir string) bool {
+	list, _ := c.Versioning(ctx) // after an error the caller reports its own
+	return slices.ContainsFunc(list.Rules, func(rule api.VersioningRule) bool { return rule.Prefix == dir })
 }
 
 // Versions yields the versions of the file at a path, and then of the files below it. See tiercel.Client.Versions.
@@ -108,25 +115,28 @@ func PlanRollback(ctx context.Context, c *tiercel.Client, path string, to Past) 
 		_, err := to.file(ctx, c, path)
 		return []api.VersionRef{{Path: path, Version: to.Version}}, err
 	}
-	then := map[string]bool{}
+	then := map[string]uint64{}
 	for v, err := range Versions(ctx, c, path, to.At) {
 		if err != nil {
 			return nil, err
 		}
-		if then[v.Path] = true; !v.Current {
-			steps = append(steps, api.VersionRef{Path: v.Path, Version: v.Version})
-		}
+		then[v.Path] = v.Version
 	}
 	if len(then) == 0 { // more likely a wrong time than a wish to delete everything
 		return nil, nothingThen("roll back", path)
 	}
 	for v, err := range Versions(ctx, c, path, tiercel.Now) {
-		if err != nil {
+		switch version, was := then[v.Path]; {
+		case err != nil:
 			return nil, err
+		case !was && v.Path != path:
+			then[v.Path] = 0
+		case was && (version == v.Version || version == v.RestoredFrom):
+			delete(then, v.Path)
 		}
-		if !then[v.Path] {
-			steps = append(steps, api.VersionRef{Path: v.Path})
-		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(then)) {
+		steps = append(steps, api.VersionRef{Path: path, Version: then[path]})
 	}
 	return steps, nil
 }

@@ -1,0 +1,62 @@
+package catalog
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"tiercel/messages"
+)
+
+// A tenant's ExpiredRow has at most maxGaps prefixes of at most maxGapBytes. Beyond that it gets coarser, so that more
+// moments are refused than would have to be, but never fewer.
+const (
+	maxGaps     = 256
+	maxGapBytes = 128
+)
+
+type gap = messages.ExpiredRow_Gap
+
+func (c *Catalog) expiredOf(tenant string) *messages.ExpiredRow {
+	row := &messages.ExpiredRow{}
+	if value, ok := c.ix.Get(prefixExpired + tenant); ok {
+		c.decode(prefixExpired+tenant, value, row)
+	}
+	return row
+}
+
+// expiredBefore returns the stamp from which on no version of a path that begins with prefix has expired.
+func expiredBefore(row *messages.ExpiredRow, prefix string) (stamp uint64) {
+	for _, g := range row.Gaps {
+		if strings.HasPrefix(prefix, string(g.Prefix)) || strings.HasPrefix(string(g.Prefix), prefix) {
+			stamp = max(stamp, g.BeforeStamp)
+		}
+	}
+	return stamp
+}
+
+// gapOf returns the gap that an expired version leaves. oldEnd keeps it from covering longer paths.
+func gapOf(path string, row *messages.FileRow) *gap {
+	path += oldEnd
+	return &gap{Prefix: []byte(path[:min(len(path), maxGapBytes)]), BeforeStamp: row.ReplacedStamp}
+}
+
+// addGaps records gaps of a tenant. If there are too many, it joins those that have the most in common.
+func (c *Catalog) addGaps(tenant string, added []*gap) {
+	row := c.expiredOf(tenant)
+	row.Gaps = append(row.Gaps, added...)
+	slices.SortFunc(row.Gaps, func(a, b *gap) int { return bytes.Compare(a.Prefix, b.Prefix) })
+	for shared := maxGapBytes; shared == maxGapBytes || len(row.Gaps) > maxGaps; shared-- {
+		joined := row.Gaps[:1]
+		for _, g := range row.Gaps[1:] {
+			last := joined[len(joined)-1]
+			if start := last.Prefix[:min(len(last.Prefix), shared)]; bytes.HasPrefix(g.Prefix, start) {
+				last.Prefix, last.BeforeStamp = start, max(last.BeforeStamp, g.BeforeStamp)
+			} else {
+				joined = append(joined, g)
+			}
+		}
+		row.Gaps = joined
+	}
+	c.setRow(prefixExpired+tenant, row)
+}
