@@ -32,7 +32,7 @@ RELEASED    ?= 05beb3f5aa3b81fc47e2a5cfbd3196b0bd98e81a
 RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... ./httpapi ./clients/go
 
 .DEFAULT_GOAL := build
-.PHONY: run build test ci openapi golangci planted race race-if-possible drill-partitions sim sim-cluster sim-fresh drill-disks drill-upgrade python bench proto lint fuzz clean
+.PHONY: run build test ci openapi golangci planted race race-if-possible drill-partitions sim sim-cluster sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance bench proto lint fuzz clean
 
 run: build
 	./bin/tiercel server --data-dir $(DATA)
@@ -53,7 +53,7 @@ planted:
 
 # What is quick comes first. One package at a time: drills are real processes, which should not
 # compete with others for two cores.
-ci: openapi golangci test python race-if-possible sim-fresh drill-partitions drill-disks drill-upgrade
+ci: openapi golangci test python race-if-possible sim-fresh drill-partitions drill-disks drill-upgrade s3-clients
 	@echo "planted bugs: share $(PLANTED); make planted tries them all"
 	PLANTED_SHARE=$(PLANTED) go test -p 1 -count=1 -timeout 40m ./internal/planted $(DRILLS)
 
@@ -136,6 +136,20 @@ python:
 	else \
 		$(MAKE) --no-print-directory build && cd clients/python && TIERCEL=$(CURDIR)/bin/tiercel $(PYTHON) -m unittest discover -s tests; \
 	fi
+
+# Prepares the SDKs that the S3 drills try, and names each client that cannot run. The SDK for JavaScript needs
+# Node.js 20; s3fs needs root and FUSE.
+s3-clients:
+	-go -C .ci/s3 build -o ../../bin/s3-minio ./minio
+	-cd .ci/s3 && npm ci --silent --no-audit --no-fund --ignore-scripts
+	@.ci/s3/have aws boto3 javascript minio-go rclone restic s3cmd s3fs || true
+
+# The S3 test suites of versitygw and minio-go, judged against .ci/s3/expected-*.txt.
+s3-conformance:
+	go -C .ci/s3 build -o ../../bin/s3-versity ./versity
+	cd .ci/s3 && go build -o ../../bin/s3-minio-functional \
+		"$$(go list -f '{{.Dir}}' github.com/minio/minio-go/v7)/functional_tests.go"
+	go test -count=1 -timeout 60m -tags conformance -run TestConformance -v $(DRILLS)
 
 bench: build
 	go run ./bench suite

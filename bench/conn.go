@@ -17,6 +17,7 @@ import (
 type conn struct {
 	addr    string
 	timeout time.Duration // of one request, whole
+	signer  *s3Signer     // nil: requests are not signed
 	c       net.Conn
 	r       *bufio.Reader
 	out     []byte // request head, reused
@@ -102,6 +103,9 @@ func (c *conn) send(q request) error {
 	out := append(c.out[:0], q.method...)
 	out = append(append(append(out, ' '), q.path...), " HTTP/1.1\r\nHost: "...)
 	out = append(append(append(out, c.addr...), "\r\n"...), q.header...)
+	if c.signer != nil {
+		out = append(out, c.signer.header(c.addr, q)...)
+	}
 	if size > 0 || q.method == "PUT" || q.method == "POST" {
 		out = append(strconv.AppendInt(append(out, "Content-Length: "...), size, 10), "\r\n"...)
 	}

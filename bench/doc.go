@@ -7,6 +7,7 @@
 //	go run ./bench put --server http://127.0.0.1:8880   one workload (put, get, mixed, delete, list) on a running server
 //	go run ./bench million --files 1000000 --size 1024  memory and disk per small file, time to restart
 //	go run ./bench largefile --size 5GiB                one huge file in and out, server memory meanwhile
+//	go run ./bench s3                                   the same work over REST and over S3, by turns
 //	go run ./bench master                               what thousands of simulated workers cost the master
 //
 // The last one needs no server: bench/master runs the master's own actors in

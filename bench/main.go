@@ -20,6 +20,7 @@ const usage = `usage: bench <command> [flags]
              one workload on a running server (--server)
   million    many small files: memory and disk per file, time to restart
   largefile  one huge file in and out: speed and peak memory
+  s3         the same work over REST and over S3, by turns
   master     what thousands of simulated workers cost the master
 
 bench <command> -h lists the flags.
@@ -61,6 +62,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return largeFileCommand(w, rest)
 	case "batch":
 		return batchCommand(w, rest)
+	case "s3":
+		return s3Command(ctx, w, rest)
 	case "master":
 		return masterCommand(ctx, w, rest)
 	case "echo": // the baseline's child

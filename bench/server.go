@@ -49,7 +49,7 @@ func withServer(binary, dataDir string, fn func(s *server, dir string) error) (e
 
 // startServer starts binary on a data directory and waits until it can serve.
 // With profiles it also asks it to serve net/http/pprof.
-func startServer(binary, dataDir string, profiles bool) (*server, error) {
+func startServer(binary, dataDir string, profiles bool, more ...string) (*server, error) {
 	arguments := []string{"server", "--data-dir", dataDir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--log-level", "warn"}
 	// Tiers are asked for by name, which a node without a licence does not take; a binary
 	// from before there were licences takes everything.
@@ -65,7 +65,7 @@ func startServer(binary, dataDir string, profiles bool) (*server, error) {
 		}
 		arguments = append(arguments, "--pprof", pprof)
 	}
-	s, err := startChild(exec.Command(binary, arguments...))
+	s, err := startChild(exec.Command(binary, append(arguments, more...)...))
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", binary, err)
 	}

@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -295,54 +292,4 @@ func TestS3_NoPartIsStoredOnceItsUploadHasEnded(t *testing.T) {
 	require.NoError(t, errors.Join(err, resp.Body.Close()))
 	assert.NotContains(t, string(list), upload.UploadId, "nothing is left")
 	assert.Equal(t, http.StatusOK, resp.StatusCode)
-}
-
-// tools are what people already use. Each gets a tree of files in $TREE, the address in $URL and an empty directory to
-// work in; it must bring the tree back as ./back.
-var tools = map[string]string{
-	"aws": `aws --endpoint-url $URL s3 mb s3://aws-1
-aws --endpoint-url $URL s3 sync --quiet $TREE s3://aws-1/t
-aws --endpoint-url $URL s3 sync --quiet s3://aws-1/t back`,
-	"rclone": `export RCLONE_CONFIG=$PWD/none RCLONE_CONFIG_T_TYPE=s3 RCLONE_CONFIG_T_PROVIDER=Other RCLONE_CONFIG_T_ENDPOINT=$URL RCLONE_CONFIG_T_ENV_AUTH=true
-rclone mkdir t:rclone-1
-rclone sync --s3-upload-cutoff 10M --s3-chunk-size 5M $TREE t:rclone-1/t
-rclone check --download $TREE t:rclone-1/t
-rclone sync t:rclone-1/t back`,
-	"restic": `export RESTIC_PASSWORD=x RESTIC_REPOSITORY=s3:$URL/restic-1 RESTIC_CACHE_DIR=$PWD/cache
-restic init
-(cd $TREE && restic backup .)
-restic check --read-data
-restic restore latest --target back
-restic forget --keep-last 1 --prune`,
-	"s3cmd": `tool="s3cmd --host=${URL#http://} --host-bucket= --no-ssl --access_key=tiercel --secret_key=tiercel"
-$tool mb s3://s3cmd-1
-$tool --multipart-chunk-size-mb=5 sync $TREE/ s3://s3cmd-1/t/
-mkdir back && $tool sync s3://s3cmd-1/t/ back/`,
-}
-
-func TestS3_ToolsThatPeopleUseBringBackWhatTheyStored(t *testing.T) {
-	tree := t.TempDir()
-	require.NoError(t, os.MkdirAll(filepath.Join(tree, "a", "b"), 0o755))
-	for i := range 20 {
-		require.NoError(t, os.WriteFile(filepath.Join(tree, "a", "b", fmt.Sprint(i)), random(i*1000), 0o644))
-	}
-	require.NoError(t, os.WriteFile(filepath.Join(tree, "with space & ü"), random(1), 0o644))
-	require.NoError(t, os.WriteFile(filepath.Join(tree, "large"), random(17<<20+1), 0o644))
-	_, addresses := s3Cluster(t, 1)
-	for name, script := range tools {
-		t.Run(name, func(t *testing.T) {
-			if _, err := exec.LookPath(name); err != nil {
-				t.Logf("NOT TRIED: %s is not installed; .ci/run installs it", name)
-				return
-			}
-			cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
-			cmd.Dir = t.TempDir()
-			cmd.Env = append(slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "AWS_") }),
-				"TREE="+tree, "URL=http://"+addresses[0], "AWS_ACCESS_KEY_ID=tiercel", "AWS_SECRET_ACCESS_KEY=tiercel", "AWS_DEFAULT_REGION=us-east-1")
-			out, err := cmd.CombinedOutput()
-			require.NoError(t, err, "%s", out)
-			out, err = exec.Command("diff", "-r", tree, filepath.Join(cmd.Dir, "back")).CombinedOutput()
-			require.NoError(t, err, "%s", out)
-		})
-	}
 }

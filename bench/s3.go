@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	s3Connections     = 64 // for small files
+	s3PartConnections = 10 // as many as the AWS command line and boto3 use
+)
+
+// s3Run measures the same work over REST and over S3, by turns on one server.
+type s3Run struct {
+	rounds   int
+	duration time.Duration // of one turn with small files
+	large    byteSize
+	payload  bool   // sign the bodies
+	profiles string // directory; "": none
+	server   *server
+}
+
+func s3Command(ctx context.Context, w io.Writer, arguments []string) (err error) {
+	r := &s3Run{large: 256 << 20}
+	flags := newFlags("s3")
+	binary := flags.String("binary", "bin/tiercel", "the server `program`")
+	dataDir := flags.String("data-dir", "", "where to put the temporary data `directory`")
+	flags.IntVar(&r.rounds, "rounds", minRounds, "turns of each interface in each workload")
+	flags.DurationVar(&r.duration, "duration", time.Second, "of one turn with small files")
+	flags.Var(&r.large, "size", "of the large file, rounded down to parts of 8 MiB")
+	flags.BoolVar(&r.payload, "sign-bodies", false, "sign the SHA-256 of each body, as most clients do without TLS")
+	flags.StringVar(&r.profiles, "profile", "", "existing `directory` for CPU profiles of the last small turns")
+	if err := parse(flags, arguments); err != nil {
+		return err
+	}
+	r.large -= r.large % s3PartBytes
+	err = positive(map[string]int64{"rounds": int64(r.rounds), "duration": int64(r.duration), "size": int64(r.large)})
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(*dataDir, "tiercel-bench-")
+	if err != nil {
+		return fmt.Errorf("make a data directory: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	address, err := freeAddress()
+	if err != nil {
+		return err
+	}
+	if r.server, err = startServer(*binary, filepath.Join(dir, "data"), r.profiles != "", "--s3", address); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.server.stop(syscall.SIGTERM)) }()
+	return r.run(ctx, w, address)
+}
+
+func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
+	var rest, s3 []*conn
+	for i := range s3Connections {
+		rest, s3 = append(rest, newConn(r.server.http, time.Hour)), append(s3, newConn(address, time.Hour))
+		s3[i].signer = &s3Signer{payload: r.payload}
+		defer rest[i].close()
+		defer s3[i].close()
+	}
+	if a, err := s3[0].do(request{method: "PUT", path: "/bench"}); err != nil || a.status != 200 {
+		return errors.Join(fmt.Errorf("create a bucket: %s", a.body), err)
+	}
+	files, objects := newFileSet("/bench/rest/", 4<<10, 0, 64), newFileSet("/bench/s3/", 4<<10, 0, 64)
+	objects.route = ""
+	fmt.Fprintf(w, "%s%s; medians of %d rounds\n\n", machine(), syncMode(0), r.rounds)
+	fmt.Fprintln(w, "| workload | REST ops/s | S3 ops/s | time, S3 : REST "+
+		"| REST server CPU µs/op | S3 server CPU µs/op | CPU, S3 : REST |\n|---|--:|--:|--:|--:|--:|--:|")
+	small := func(conns []*conn, op operation) loop { return loop{conns: conns, duration: r.duration, op: op} }
+	puts, err := r.row(ctx, w, "put 4 KiB", small(rest, put(files)), small(s3, put(objects)))
+	if err != nil {
+		return err
+	}
+	_, err = r.row(ctx, w, "get 4 KiB",
+		small(rest, get(files, puts[0].stored, 16)), small(s3, get(objects, puts[1].stored, 16)))
+	if err != nil {
+		return err
+	}
+	size := int64(r.large)
+	whole := func(w *worker, n uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "PUT", path: files.path(n), stream: newStream(), size: size})
+		return size, failure(a, err, 201, 200)
+	}
+	inParts := putInParts(objects, int(size/s3PartBytes), s3[:s3PartConnections])
+	_, err = r.row(ctx, w, "put "+sizeName(size)+", S3 in parts",
+		loop{conns: rest[:1], count: 1, op: whole}, loop{conns: s3[:1], count: 1, op: inParts})
+	return err
+}
+
+// row measures one workload and prints its row. It returns the last turns of REST and of S3.
+func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop) (last [2]measurement, err error) {
+	var rates, cpus [2][]float64
+	for round := range r.rounds {
+		for _, side := range []int{round % 2, 1 - round%2} {
+			l, title, profile := []loop{rest, s3}[side], name+[]string{" REST", " S3"}[side], ""
+			l.connections, l.server, l.first = len(l.conns), &r.server.process, uint64(round)<<32
+			if r.profiles != "" && round == r.rounds-1 {
+				profile = filepath.Join(r.profiles, strings.ReplaceAll(title, " ", "-")+".pprof")
+			}
+			m, err := l.runProfiled(ctx, r.server.pprof, profile)
+			if err := errors.Join(err, ctx.Err()); err != nil {
+				return last, err
+			}
+			if m.failed() > 0 || m.Operations == 0 {
+				return last, fmt.Errorf("%s: %d operations, errors %s", title, m.Operations, m.failureList())
+			}
+			rate, _ := m.throughput()
+			last[side], rates[side] = m, append(rates[side], rate)
+			cpus[side] = append(cpus[side], float64(m.ServerCPU.Microseconds())/float64(m.Operations))
+		}
+	}
+	middle := func(values []float64) float64 { return median(slices.Sorted(slices.Values(values))) }
+	_, err = fmt.Fprintf(w, "| %s | %.1f | %.1f | %s | %.1f | %.1f | %s |\n", name,
+		middle(rates[0]), middle(rates[1]), quotient(rates[0], rates[1]),
+		middle(cpus[0]), middle(cpus[1]), quotient(cpus[1], cpus[0]))
+	return last, err
+}
+
+// quotient formats the median of a : b over all rounds, with its interval.
+func quotient(a, b []float64) string {
+	rounds := make([]float64, len(a))
+	for i := range a {
+		rounds[i] = a[i] / b[i]
+	}
+	r := ratioOf(rounds)
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", r.Median, r.Low, r.High)
+}

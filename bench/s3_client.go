@@ -1,0 +1,90 @@
+package main
+
+import (
+	"crypto/hmac"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/xml"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// s3Signer signs the requests of one connection with the key of a node without tokens (AWS Signature Version 4).
+// Paths must need no escaping, and queries must be sorted.
+type s3Signer struct {
+	payload bool // sign the SHA-256 of each body, too
+	scope   string
+	key     []byte // derived for scope
+}
+
+func mac(key []byte, text string) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write([]byte(text))
+	return h.Sum(nil)
+}
+
+func sha256Hex(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:])
+}
+
+// header returns the header lines that sign a request.
+func (s *s3Signer) header(host string, q request) string {
+	const signed = "host;x-amz-content-sha256;x-amz-date"
+	now, payload := time.Now().UTC().Format("20060102T150405Z"), "UNSIGNED-PAYLOAD"
+	if !strings.HasPrefix(s.scope, now[:8]) {
+		s.scope, s.key = now[:8]+"/us-east-1/s3/aws4_request", []byte("AWS4tiercel")
+		for step := range strings.SplitSeq(s.scope, "/") {
+			s.key = mac(s.key, step)
+		}
+	}
+	if s.payload {
+		payload = sha256Hex(q.body)
+	}
+	path, query, _ := strings.Cut(q.path, "?")
+	canonical := q.method + "\n" + path + "\n" + query + "\nhost:" + host + "\nx-amz-content-sha256:" + payload +
+		"\nx-amz-date:" + now + "\n\n" + signed + "\n" + payload
+	signature := mac(s.key, "AWS4-HMAC-SHA256\n"+now+"\n"+s.scope+"\n"+sha256Hex([]byte(canonical)))
+	return "X-Amz-Date: " + now + "\r\nX-Amz-Content-Sha256: " + payload +
+		"\r\nAuthorization: AWS4-HMAC-SHA256 Credential=tiercel/" + s.scope + ", SignedHeaders=" + signed +
+		", Signature=" + hex.EncodeToString(signature) + "\r\n"
+}
+
+// s3PartBytes is the part size of the AWS command line and of boto3.
+const s3PartBytes = 8 << 20
+
+// putInParts stores file n as a multipart upload, with one part under way on each of conns.
+func putInParts(s *fileSet, parts int, conns []*conn) operation {
+	part := make([]byte, s3PartBytes)
+	fillRandom(part, 2)
+	etag, complete := md5.Sum(part), []byte("<CompleteMultipartUpload>")
+	for i := range parts {
+		complete = fmt.Appendf(complete, "<Part><PartNumber>%d</PartNumber><ETag>%x</ETag></Part>", i+1, etag)
+	}
+	complete = append(complete, "</CompleteMultipartUpload>"...)
+	return func(w *worker, n uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "POST", path: s.path(n) + "?uploads="})
+		if code := failure(a, err, 200); code != "" {
+			return 0, code
+		}
+		var upload struct {
+			ID string `xml:"UploadId"`
+		}
+		if xml.Unmarshal(a.body, &upload) != nil {
+			return 0, codeWrongContent
+		}
+		send := func(w *worker, number uint64) (int64, string) {
+			path := fmt.Sprintf("%s?partNumber=%d&uploadId=%s", s.path(n), number, upload.ID)
+			a, err := w.conn.do(request{method: "PUT", path: path, body: part})
+			return s3PartBytes, failure(a, err, 200)
+		}
+		m, err := loop{conns: conns, connections: len(conns), first: 1, count: uint64(parts), op: send}.run()
+		if err != nil || m.failed() > 0 {
+			return 0, "parts: " + m.failureList()
+		}
+		a, err = w.conn.do(request{method: "POST", path: s.path(n) + "?uploadId=" + upload.ID, body: complete})
+		return m.Moved, failure(a, err, 200)
+	}
+}
