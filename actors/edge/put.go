@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"maps"
+	"sync"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
@@ -14,6 +15,10 @@ import (
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// digestBesideBytes is the size from which a body with a digest is stored as an upload. That costs more messages, but
+// the digest is computed during the write and not before it.
+const digestBesideBytes = 2 << 20
 
 // Put stores one file. It reads the body once, in bounded memory. It stores nothing if the body ends early or has
 // another checksum than announced.
@@ -73,7 +78,7 @@ type putting struct {
 
 // read reads the body and sends all parts but the last, which stays in p.buf.
 func (p *putting) read(ctx context.Context) (err error) {
-	if p.req.Size > model.MaxExtentBytes {
+	if p.req.Size > model.MaxExtentBytes || p.req.Digest != nil && p.req.Size >= digestBesideBytes {
 		// Read nothing of a large body before a master has accepted the upload.
 		if err := p.open(ctx); err != nil {
 			return err
@@ -122,7 +127,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 // expectEnd checks that a body of the declared size ends there.
 func (p *putting) expectEnd() error {
 	var one [1]byte
-	n, err := p.req.Body.Read(one[:])
+	n, err := io.ReadFull(p.req.Body, one[:]) // a read of nothing is not the end: a trailer may follow
 	if n > 0 {
 		return model.Errorf(model.CodeInvalidArgument, "read body", "the body is longer than the %d bytes declared", p.req.Size)
 	}
@@ -195,7 +200,12 @@ func (p *putting) sendPart(ctx context.Context) {
 	p.buf, p.inFlight = nil, outcome
 	p.parts++
 	go func() {
+		var digest sync.WaitGroup
+		if p.req.Digest != nil {
+			digest.Go(func() { p.req.Digest.Write(buf.data) })
+		}
 		r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
+		digest.Wait()
 		if err == nil && !r.BodyHeld {
 			p.client.credit.release(buf)
 		} else {
@@ -215,8 +225,8 @@ func (p *putting) await() error {
 	return err
 }
 
-// finish commits the file: with one message if the body is small, else by finishing the upload.
-func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
+// describe completes the attributes once the whole body is read and hashed.
+func (p *putting) describe() {
 	p.file.SizeBytes, p.file.Crc32C = uint64(p.size), p.crc
 	if p.req.Late != nil {
 		p.file.Meta = maps.Clone(p.file.Meta)
@@ -225,9 +235,17 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 		}
 		maps.Copy(p.file.Meta, p.req.Late())
 	}
+}
+
+// finish commits the file: with one message if the body is small, else by finishing the upload.
+func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 	var reply *messages.PutReply
 	var err error
 	if !p.uploads {
+		if p.req.Digest != nil {
+			p.req.Digest.Write(p.buf.data)
+		}
+		p.describe()
 		reply, err = ask[*messages.PutReply](ctx, p.client, &messages.Put{
 			Header: &messages.Header{}, File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey,
 		})
@@ -255,6 +273,7 @@ func (p *putting) finishUpload(ctx context.Context) (*messages.PutReply, error) 
 	if err := p.await(); err != nil {
 		return nil, err
 	}
+	p.describe()
 	return ask[*messages.PutReply](ctx, p.client, &messages.FinishUpload{
 		Header: &messages.Header{}, Upload: p.upload, File: p.file, IdempotencyKey: p.req.IdempotencyKey,
 	})

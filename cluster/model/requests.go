@@ -1,6 +1,9 @@
 package model
 
-import "io"
+import (
+	"hash"
+	"io"
+)
 
 // PutRequest is one file to be stored, as a gateway's edge takes it.
 type PutRequest struct {
@@ -22,6 +25,9 @@ type PutRequest struct {
 	// Placed is the tier that the content gets if Tier is unset, in place of the path's; 0: the path's. It is for
 	// parts of a file that will be at another path.
 	Placed Tier
+	// Digest is given the whole content before Late is called; nil: there is none. Large content is hashed while it is
+	// written to disk.
+	Digest hash.Hash
 	// Late returns metadata that is known only when Body has been read to its end; nil: there is none.
 	Late func() map[string]string
 	// Body is read once, to its end, in pieces as credit allows. It must return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/backend"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -17,11 +18,13 @@ import (
 // Names in the metadata of a file. No header of a client can have them, and the HTTP API does not show them.
 const (
 	metaETag     = model.MetaHidden + "etag"     // MD5 of the content, or of the MD5s of its parts, "-" and their number
-	metaChecksum = model.MetaHidden + "checksum" // the one that the client sent: algorithm, ":", base64
+	metaChecksum = model.MetaHidden + "checksum" // algorithm, ":", base64
 	metaRedirect = model.MetaHidden + "redirect" // of a website, which nobody serves here
 	metaTags     = model.MetaHidden + "tags"     // as a query
 	metaUpload   = model.MetaHidden + "upload"   // that it was made of
-	metaPartSize = model.MetaHidden + "partsize" // of all parts but the last, if they are of one size
+
+	// Of a part whose checksum is of another kind than that of its object will be: its checksum of defaultKind.
+	metaDefaultSum = model.MetaHidden + "crc64"
 
 	// Of an upload that is under way: what its file will be.
 	metaBucket = model.MetaHidden + "bucket"
@@ -66,6 +69,12 @@ func (a *attributes) meta() map[string]string {
 	set(metaRedirect, a.redirect)
 	set(metaTags, a.tags)
 	return meta
+}
+
+// checkTags refuses an x-amz-tagging header that could not be read back.
+func checkTags(header *string) error {
+	_, err := backend.ParseObjectTags(backend.GetStringFromPtr(header))
+	return err
 }
 
 // plainEncoding leaves out aws-chunked, which is how the content travels and not how it is stored.
@@ -147,10 +156,13 @@ func modified(row *messages.FileRow) *time.Time {
 	return &at
 }
 
+// contentMeta names the metadata that describes the content of a file.
+var contentMeta = []string{metaETag, metaChecksum, metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums}
+
 // sameContent is the metadata of a file that only its content has.
 func sameContent(row *messages.FileRow) map[string]string {
 	out := make(map[string]string)
-	for _, name := range []string{metaETag, metaChecksum, metaUpload, metaPartSize} {
+	for _, name := range contentMeta {
 		if value := row.Meta[name]; value != "" {
 			out[name] = value
 		}

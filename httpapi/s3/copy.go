@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"strings"
@@ -62,11 +63,16 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 		delete(meta, metaRedirect) // it is of one object alone
 	}
 	if in.TaggingDirective == types.TaggingDirectiveReplace {
+		if err := checkTags(in.Tagging); err != nil {
+			return nil, err
+		}
 		meta = with(meta, map[string]string{metaTags: backend.GetStringFromPtr(in.Tagging)})
 	} else if tags := row.Meta[metaTags]; tags != "" {
 		meta = with(meta, map[string]string{metaTags: tags})
 	}
-	if source == path && uint32(tier) == row.TierAsked {
+	hasKind, _ := storedChecksum(row)
+	sumKind := cmp.Or(kindOf(in.ChecksumAlgorithm), hasKind)
+	if source == path && uint32(tier) == row.TierAsked && sumKind == hasKind {
 		switch same := !replaces && in.TaggingDirective != types.TaggingDirectiveReplace; {
 		case same && row.Old():
 			// While versioning is suspended a restore is refused, and S3 wants an ordinary copy.
@@ -79,17 +85,24 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 			return c.change(ctx, path, row, kind, meta)
 		}
 	}
-	body, err := f.Store.Content(ctx, c.tenant, source, row, 0)
+	for _, name := range contentMeta { // a copy is stored as a whole, and has sums of its own
+		delete(meta, name)
+	}
+	read, err := f.Store.Content(ctx, c.tenant, source, row, 0)
+	if err != nil {
+		return nil, err
+	}
+	body, err := newContent(read, sumKind, "")
 	if err != nil {
 		return nil, err
 	}
 	if byVersion {
 		source = "" // the copy is of that version, whether or not it is still the current one
 	}
-	return c.put(ctx, &model.PutRequest{
+	return c.put(ctx, body.into(&model.PutRequest{
 		Tenant: c.tenant, Path: path, Tier: tier, ContentType: kind, Meta: meta, Size: int64(row.SizeBytes), Checksum: &row.Crc32C,
-		Source: source, SourceVersion: row.Version, Body: body,
-	})
+		Source: source, SourceVersion: row.Version,
+	}))
 }
 
 // source finds the object that a request wants a copy of.

@@ -3,20 +3,18 @@ package s3
 import (
 	"cmp"
 	"context"
-	"crypto/md5"
 	"crypto/rand"
-	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 	"golang.org/x/sync/errgroup"
@@ -33,9 +31,14 @@ const (
 
 func partName(number int32) string { return fmt.Sprintf("%05d", number) }
 
+func isUploadID(id string) bool {
+	raw, err := hex.DecodeString(id)
+	return err == nil && len(raw) == uploadIDBytes
+}
+
 // upload returns the row of an upload that is under way.
 func (c *caller) upload(ctx context.Context, bucket, key, id string) (*messages.FileRow, error) {
-	if raw, err := hex.DecodeString(id); err != nil || len(raw) != uploadIDBytes {
+	if !isUploadID(id) {
 		return nil, s3err.GetNoSuchUploadErr(id)
 	}
 	row, err := c.stat(ctx, uploadsDir+id)
@@ -63,6 +66,9 @@ func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	if err := unheeded(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
 		return out, f.failure(err)
 	}
+	if err := checkTags(in.Tagging); err != nil {
+		return out, err
+	}
 	asked, err := tierAsked(cmp.Or(string(in.StorageClass), storageClass(ctx)))
 	if err != nil {
 		return out, f.failure(err)
@@ -76,7 +82,8 @@ func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 		tier, _ = f.Store.TierOf(status.GetCluster().GetTiers(), path)
 	}
 	var id [uploadIDBytes]byte
-	_, _ = rand.Read(id[:]) // never fails (crypto/rand)
+	binary.BigEndian.PutUint64(id[:], uint64(time.Now().UnixMicro())<<8) // ids sort by age
+	_, _ = rand.Read(id[7:])                                             // never fails (crypto/rand)
 	a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, in.Tagging}
 	out = s3response.InitiateMultipartUploadResult{Bucket: *in.Bucket, Key: *in.Key, UploadId: hex.EncodeToString(id[:])}
 	own := map[string]string{metaBucket: *in.Bucket, metaKey: *in.Key, metaTier: strconv.Itoa(int(tier)), metaAsked: strconv.Itoa(int(asked))}
@@ -92,9 +99,8 @@ func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	return out, f.failure(err)
 }
 
-// putPart stores a part. It takes the place of an earlier one of its number. request may have a checksum; nil: it has
-// none.
-func (c *caller) putPart(ctx context.Context, bucket, key, id string, number int32, size int64, read io.Reader, request any) (*messages.FileRow, error) {
+// putPart stores a part. It takes the place of an earlier one of its number. in is nil for a copy.
+func (c *caller) putPart(ctx context.Context, bucket, key, id string, number int32, size int64, read io.Reader, in *s3.UploadPartInput) (*messages.FileRow, error) {
 	upload, err := c.upload(ctx, bucket, key, id)
 	if err != nil {
 		return nil, err
@@ -103,20 +109,45 @@ func (c *caller) putPart(ctx context.Context, bucket, key, id string, number int
 	if err != nil {
 		return nil, err
 	}
-	body, err := newContent(read, request, utils.HashType(upload.Meta[metaKind]))
+	body, err := partContent(read, in, upload)
 	if err != nil {
 		return nil, err
 	}
-	row, err := c.put(ctx, &model.PutRequest{
-		Tenant: c.tenant, Path: partsDir + id + "/" + partName(number), Placed: model.Tier(tier), Size: size, Body: body, Late: body.late,
+	row, err := c.put(ctx, body.into(&model.PutRequest{
+		Tenant: c.tenant, Path: partsDir + id + "/" + partName(number), Placed: model.Tier(tier), Size: size,
 		Source: uploadsDir + id, SourceVersion: upload.Version, // no part is stored once its upload has ended
-	})
+	}))
 	if changed(err) { // the upload, or the object that is copied
 		if _, gone := c.upload(ctx, bucket, key, id); gone != nil {
 			return nil, gone
 		}
 	}
 	return row, err
+}
+
+// partContent refuses a part whose checksum is not of the kind that its upload was created with.
+func partContent(read io.Reader, in *s3.UploadPartInput, upload *messages.FileRow) (*content, error) {
+	wanted, scope := announced(upload)
+	kind, sent := wanted, ""
+	if in != nil {
+		kind, sent = sentChecksum(in)
+		kind = cmp.Or(kind, kindOf(in.ChecksumAlgorithm))
+	}
+	if wanted != "" && kind != wanted && (kind != "" || scope == types.ChecksumTypeComposite) {
+		return nil, s3err.GetChecksumTypeMismatchErr(algorithmOf(wanted), cmp.Or(algorithmOf(kind), "null"))
+	}
+	body, err := newContent(read, cmp.Or(kind, wanted), sent)
+	if err == nil && wanted == "" && body.kind != defaultKind {
+		body.addDefaultSum("")
+	}
+	return body, err
+}
+
+// setPartChecksum puts the checksum of a part into an answer, if its client sent or announced one.
+func setPartChecksum(answer any, part *messages.FileRow) {
+	if part.Meta[metaChecksum] != "" {
+		setChecksum(answer, part)
+	}
 }
 
 // UploadPart stores a part of an upload.
@@ -130,7 +161,7 @@ func (f *files) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 		return nil, f.failure(err)
 	}
 	out := &s3.UploadPartOutput{ETag: new(etagOf(row))}
-	setChecksum(out, row)
+	setPartChecksum(out, row)
 	return out, nil
 }
 
@@ -159,7 +190,7 @@ func (f *files) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 		return out, f.failure(err)
 	}
 	out = s3response.CopyPartResult{ETag: new(etagOf(part)), LastModified: *modified(part), CopySourceVersionId: versionHeader(row)}
-	setChecksum(&out, part)
+	setPartChecksum(&out, part)
 	return out, nil
 }
 
@@ -253,10 +284,6 @@ func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMulti
 		return nil, err
 	}
 	file.Tier, file.TierAsked = uint32(tier), uint32(asked)
-	file.Meta = with(upload.Meta, file.Meta)
-	for _, name := range []string{metaBucket, metaKey, metaTier, metaAsked, metaKind, metaFull} {
-		delete(file.Meta, name)
-	}
 	req := &model.PutRequest{}
 	if err := c.conditions(ctx, path, in.IfMatch, in.IfNoneMatch, req); err != nil {
 		return nil, err
@@ -272,71 +299,6 @@ func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMulti
 	_, _ = c.Store.Delete(ctx, c.tenant, uploadsDir+*in.UploadId, nil) // before cluster version 3 the record is still there
 	c.removeParts(ctx, *in.UploadId)
 	return row, nil
-}
-
-// assemble compares the parts that a client names with those that are there, and describes the object of them.
-func assemble(in *s3.CompleteMultipartUploadInput, upload *messages.FileRow, stored []*messages.ListedFile) (*messages.FileAttributes, []*messages.ComposePart, error) {
-	id, named := *in.UploadId, in.MultipartUpload.Parts
-	if len(named) == 0 {
-		return nil, nil, s3err.GetAPIError(s3err.ErrMalformedXML)
-	}
-	rows := make(map[string]*messages.FileRow, len(stored))
-	for _, part := range stored {
-		rows[part.Path[strings.LastIndexByte(part.Path, '/')+1:]] = part.Row
-	}
-	file, last, sums := &messages.FileAttributes{}, int32(0), md5.New()
-	size, even := uint64(0), true // of all parts but the last
-	parts, chosen := make([]*messages.ComposePart, 0, len(named)), make([]*messages.FileRow, 0, len(named))
-	crc := base64.StdEncoding.EncodeToString(make([]byte, 4))
-	for i, p := range named {
-		if p.PartNumber == nil || *p.PartNumber <= last {
-			return nil, nil, s3err.GetAPIError(s3err.ErrInvalidPartOrder)
-		}
-		last = *p.PartNumber
-		row := rows[partName(last)]
-		if row == nil || !backend.AreEtagsSame(backend.GetStringFromPtr(p.ETag), etagOf(row)) {
-			return nil, nil, s3err.GetInvalidPartErr(id, last, backend.GetStringFromPtr(p.ETag))
-		}
-		if kind, sent := sentChecksum(&p); sent != "" {
-			if stored, sum := storedChecksum(row); stored == kind && sum != sent {
-				return nil, nil, s3err.GetInvalidPartErr(id, last, backend.GetStringFromPtr(p.ETag))
-			}
-		}
-		if i < len(named)-1 && row.SizeBytes < backend.MinPartSize {
-			return nil, nil, s3err.GetEntityTooSmallErr(int64(row.SizeBytes), backend.MinPartSize)
-		}
-		sum, err := hex.DecodeString(row.Meta[metaETag])
-		if err != nil {
-			return nil, nil, err
-		}
-		sums.Write(sum)
-		if crc, err = utils.AddCRCChecksum(types.ChecksumAlgorithmCrc32c, crc, ownChecksum(row.Crc32C), int64(row.SizeBytes)); err != nil {
-			return nil, nil, err
-		}
-		if i == 0 {
-			size = row.SizeBytes
-		}
-		even = even && (row.SizeBytes == size || i == len(named)-1 && row.SizeBytes < size)
-		file.SizeBytes += row.SizeBytes
-		parts, chosen = append(parts, &messages.ComposePart{Name: partName(last), Version: row.Version}), append(chosen, row)
-	}
-	whole, err := base64.StdEncoding.DecodeString(crc)
-	if err != nil {
-		return nil, nil, err
-	}
-	file.Crc32C = binary.BigEndian.Uint32(whole)
-	file.Meta = map[string]string{metaETag: fmt.Sprintf("%x-%d", sums.Sum(nil), len(named)), metaUpload: id}
-	if even {
-		file.Meta[metaPartSize] = strconv.FormatUint(size, 10)
-	}
-	if in.MpuObjectSize != nil && *in.MpuObjectSize != int64(file.SizeBytes) {
-		return nil, nil, s3err.GetIncorrectMpObjectSizeErr(int64(file.SizeBytes), *in.MpuObjectSize)
-	}
-	sum, err := wholeChecksum(in, upload, chosen)
-	if sum != "" {
-		file.Meta[metaChecksum] = sum
-	}
-	return file, parts, err
 }
 
 // removeParts frees the parts that are left of an upload that has ended. Parts that it misses expire within minutes.

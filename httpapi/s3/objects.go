@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -103,7 +102,11 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	if err != nil {
 		return nil, err
 	}
-	body, err := newContent(in.Body, in, "")
+	if err := checkTags(in.Tagging); err != nil {
+		return nil, err
+	}
+	sumKind, sum := sentChecksum(in)
+	body, err := newContent(in.Body, cmp.Or(sumKind, kindOf(in.ChecksumAlgorithm), defaultKind), sum)
 	if err != nil {
 		return nil, err
 	}
@@ -112,17 +115,17 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	if strings.HasSuffix(*in.Key, "/") && *in.ContentLength == 0 {
 		kind = backend.DirContentType
 	}
-	req := &model.PutRequest{Tenant: c.tenant, Path: path, Tier: tier, ContentType: kind, Meta: a.meta(), Size: *in.ContentLength, Body: body, Late: body.late}
+	req := &model.PutRequest{Tenant: c.tenant, Path: path, Tier: tier, ContentType: kind, Meta: a.meta(), Size: *in.ContentLength}
 	if err := c.conditions(ctx, path, in.IfMatch, in.IfNoneMatch, req); err != nil {
 		return nil, err
 	}
-	return c.put(ctx, req)
+	return c.put(ctx, body.into(req))
 }
 
 // unheeded refuses what a client believes to get, and would not: locks and encryption.
 func unheeded(ctx context.Context, lock bool) error {
 	if lock {
-		return s3err.GetAPIError(s3err.ErrMissingObjectLockConfiguration)
+		return s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
 	}
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
 		for _, name := range []string{"X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Customer-Algorithm"} {
@@ -152,7 +155,10 @@ func (c *caller) put(ctx context.Context, req *model.PutRequest) (*messages.File
 func (c *caller) conditions(ctx context.Context, path string, match, noneMatch *string, req *model.PutRequest) error {
 	if noneMatch != nil {
 		if *noneMatch != "*" {
-			return notThere("with a write If-None-Match may only be \"*\"")
+			return s3err.GetNotImplementedErr("If-None-Match", s3err.NmpAdditionalMessageIfNoneMatch)
+		}
+		if match != nil {
+			return s3err.GetNotImplementedErr("If-Match,If-None-Match", s3err.NmpAdditionalMessageMultipleCondHeaders)
 		}
 		req.MustNotExist = true
 	}
@@ -176,6 +182,7 @@ type reading struct {
 	path         string
 	row          *messages.FileRow
 	from, length int64
+	sum          string // of these bytes; empty: not known, or not asked for
 	head         *s3.HeadObjectOutput
 }
 
@@ -191,11 +198,12 @@ func (f *files) read(ctx context.Context, in *s3.HeadObjectInput) (*reading, err
 	if err != nil {
 		return nil, err
 	}
-	r := &reading{caller: c, path: path, row: row}
+	kind, sum := storedChecksum(row)
+	r := &reading{caller: c, path: path, row: row, sum: sum}
 	partial, parts := false, int32(0)
 	if in.PartNumber != nil {
-		r.from, r.length, parts, err = partRange(row, *in.PartNumber)
-		partial = r.length > 0
+		err = r.selectPart(ctx, *in.PartNumber)
+		partial, parts = r.length > 0, int32(partCount(row))
 	} else {
 		r.from, r.length, partial, err = backend.ParseObjectRange(int64(row.SizeBytes), backend.GetStringFromPtr(in.Range))
 	}
@@ -213,30 +221,14 @@ func (f *files) read(ctx context.Context, in *s3.HeadObjectInput) (*reading, err
 	}
 	if partial {
 		r.head.ContentRange = new(fmt.Sprintf("bytes %d-%d/%d", r.from, r.from+r.length-1, row.SizeBytes))
-	} else if in.ChecksumMode == types.ChecksumModeEnabled {
-		setChecksum(r.head, row)
+	}
+	if in.ChecksumMode != types.ChecksumModeEnabled || partial && in.PartNumber == nil {
+		r.sum = ""
+	}
+	if setSum(r.head, kind, r.sum); r.sum != "" {
+		r.head.ChecksumType = typeOf(sum) // of the object, also for a part
 	}
 	return r, nil
-}
-
-// partRange finds a part of an object, and how many parts it has; 0: it was stored as a whole, which is part 1.
-func partRange(row *messages.FileRow, number int32) (from, length int64, parts int32, err error) {
-	size, whole := int64(row.SizeBytes), int64(row.SizeBytes)
-	if _, count, several := strings.Cut(row.Meta[metaETag], "-"); several {
-		n, err := strconv.ParseInt(count, 10, 32)
-		if err != nil {
-			return 0, 0, 0, err
-		}
-		if size, err = strconv.ParseInt(row.Meta[metaPartSize], 10, 64); err != nil {
-			return 0, 0, 0, notThere("the parts of this object have different sizes, and where they begin is not kept; ask for a range")
-		}
-		parts = int32(n)
-	}
-	if number > max(parts, 1) {
-		return 0, 0, 0, s3err.GetInvalidPartNumberRangeErr(max(parts, 1), number)
-	}
-	from = int64(number-1) * size
-	return from, min(size, whole-from), parts, nil
 }
 
 // HeadObject describes an object.
@@ -275,9 +267,9 @@ func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 		ContentLanguage: h.ContentLanguage, CacheControl: h.CacheControl, ExpiresString: h.ExpiresString, StorageClass: h.StorageClass,
 		TagCount: tags, PartsCount: h.PartsCount, WebsiteRedirectLocation: h.WebsiteRedirectLocation, VersionId: h.VersionId,
 	}
-	if h.ChecksumType != "" {
-		setChecksum(out, r.row)
-	}
+	kind, _ := storedChecksum(r.row)
+	setSum(out, kind, r.sum)
+	out.ChecksumType = h.ChecksumType
 	// The request ends before its answer is written, so the content has a context of its own; each of its reads has a
 	// time limit.
 	content, err := f.Store.Content(context.WithoutCancel(ctx), r.tenant, r.path, r.row, uint64(r.from))
@@ -291,18 +283,4 @@ func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	}
 	out.Body = io.NopCloser(ahead)
 	return out, nil
-}
-
-// GetObjectAttributes describes an object in XML.
-func (f *files) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (out s3response.GetObjectAttributesResponse, err error) {
-	_, _, row, err := f.object(ctx, *in.Bucket, *in.Key, backend.GetStringFromPtr(in.VersionId), model.RoleReadOnly)
-	if err != nil {
-		return out, f.failure(err)
-	}
-	s := types.Checksum{}
-	setChecksum(&s, row)
-	return s3response.GetObjectAttributesResponse{
-		ETag: new(strings.Trim(etagOf(row), `"`)), ObjectSize: new(int64(row.SizeBytes)), StorageClass: classOf(row), Checksum: &s, LastModified: modified(row),
-		VersionId: textOrNil(versionHeader(row)),
-	}, nil
 }

@@ -38,6 +38,8 @@ type Store interface {
 	ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error)
 	// Content reads the version that row describes from a byte on.
 	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error)
+	// Extents returns all extents of the version that row describes.
+	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	// Compose makes a file of the content of others, which are gone then; nothing is copied.
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)

@@ -1,0 +1,168 @@
+package s3
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/versity/versitygw/s3err"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// The metadata of an object says where its parts begin, in the first of these forms that fits.
+const (
+	// metaPartSize is the size of all parts but the last, which is not larger.
+	metaPartSize = model.MetaHidden + "partsize"
+	// metaPartSizes has the size of each part, packed. About 800 sizes fit, and many more if they repeat.
+	metaPartSizes = model.MetaHidden + "partsizes"
+	// metaPartExtents has the CRC of the sizes and then the number of extents in each part, packed. A rewrite of the
+	// object cuts other extents, and the CRC shows that.
+	metaPartExtents = model.MetaHidden + "partextents"
+)
+
+const (
+	// metaPartSums has the checksums of the parts, separated by spaces, if they fit, too.
+	metaPartSums = model.MetaHidden + "partsums"
+	// maxLayoutBytes leaves the other half of the metadata to clients.
+	maxLayoutBytes = model.MaxMetaBytes / 2
+)
+
+// addLayout adds the description of its parts to the metadata of an object.
+func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool) {
+	room := model.MaxMetaBytes
+	for name, value := range meta {
+		room -= len(name) + len(value)
+	}
+	room = min(room, maxLayoutBytes)
+	add := func(name, value string) bool {
+		fits := len(name)+len(value) <= room && len(meta) < model.MaxMetaEntries
+		if fits {
+			meta[name], room = value, room-len(name)-len(value)
+		}
+		return fits
+	}
+	var sizes, extents []uint64
+	var sums []string
+	even := true
+	for i, p := range parts {
+		_, sum := storedChecksum(p)
+		sizes, sums = append(sizes, p.SizeBytes), append(sums, sum)
+		extents = append(extents, uint64(len(p.Extents))+p.ManifestExtents)
+		even = even && (p.SizeBytes == sizes[0] || i == len(parts)-1 && p.SizeBytes < sizes[0])
+	}
+	if even {
+		add(metaPartSize, strconv.FormatUint(sizes[0], 10))
+	} else if !add(metaPartSizes, pack(sizes)) {
+		add(metaPartExtents, pack(append([]uint64{crcOf(sizes)}, extents...)))
+	}
+	if withSums {
+		add(metaPartSums, strings.Join(sums, " "))
+	}
+}
+
+// partCount returns the number of parts of an object; 0 if it was stored as a whole.
+func partCount(row *messages.FileRow) int {
+	_, count, _ := strings.Cut(row.Meta[metaETag], "-")
+	n, _ := strconv.Atoi(count) // 0 without a count
+	return min(max(n, 0), maxParts)
+}
+
+// partSizes returns the size of each part of an object. An object that was stored as a whole has one part.
+func (c *caller) partSizes(ctx context.Context, path string, row *messages.FileRow) ([]uint64, error) {
+	count := partCount(row)
+	if count <= 1 {
+		return []uint64{row.SizeBytes}, nil
+	}
+	if size, err := strconv.ParseUint(row.Meta[metaPartSize], 10, 64); err == nil {
+		sizes := make([]uint64, count)
+		for i := range sizes {
+			sizes[i] = min(size, row.SizeBytes-uint64(i)*size)
+		}
+		return sizes, nil
+	}
+	if sizes := unpack(row.Meta[metaPartSizes]); len(sizes) == count {
+		return sizes, nil
+	}
+	if numbers := unpack(row.Meta[metaPartExtents]); len(numbers) == 1+count {
+		extents, err := c.Store.Extents(ctx, c.tenant, path, row)
+		if err != nil {
+			return nil, err
+		}
+		sizes := make([]uint64, count)
+		for i, n := range numbers[1:] {
+			for ; n > 0 && len(extents) > 0; n, extents = n-1, extents[1:] {
+				sizes[i] += extents[0].BodyBytes
+			}
+		}
+		if crcOf(sizes) == numbers[0] {
+			return sizes, nil
+		}
+	}
+	return nil, notThere("where the parts of this object begin is not known; ask for a range")
+}
+
+// selectPart narrows a read to one part.
+func (r *reading) selectPart(ctx context.Context, number int32) error {
+	sizes, err := r.partSizes(ctx, r.path, r.row)
+	if err != nil {
+		return err
+	}
+	if number < 1 || int(number) > len(sizes) {
+		return s3err.GetInvalidPartNumberRangeErr(int32(len(sizes)), number)
+	}
+	for _, size := range sizes[:number-1] {
+		r.from += int64(size)
+	}
+	r.length = int64(sizes[number-1])
+	if partCount(r.row) > 0 {
+		r.sum = partSums(r.row)[number-1]
+	}
+	return nil
+}
+
+// partSums returns the checksum of each part; empty strings if they are not kept.
+func partSums(row *messages.FileRow) []string {
+	sums := make([]string, partCount(row))
+	copy(sums, strings.Fields(row.Meta[metaPartSums]))
+	return sums
+}
+
+func varints(numbers []uint64) (raw []byte) {
+	for _, n := range numbers {
+		raw = binary.AppendUvarint(raw, n)
+	}
+	return raw
+}
+
+func crcOf(numbers []uint64) uint64 { return uint64(crc32.ChecksumIEEE(varints(numbers))) }
+
+// pack returns numbers as varints, deflated, in base64.
+func pack(numbers []uint64) string {
+	var packed bytes.Buffer
+	w, _ := flate.NewWriter(&packed, flate.DefaultCompression) // the level is valid, and a buffer takes every write
+	_, _ = w.Write(varints(numbers))
+	_ = w.Close()
+	return base64.StdEncoding.EncodeToString(packed.Bytes())
+}
+
+// unpack reverses pack. It returns nil for other text.
+func unpack(text string) (numbers []uint64) {
+	packed := base64.NewDecoder(base64.StdEncoding, strings.NewReader(text))
+	raw, err := io.ReadAll(io.LimitReader(flate.NewReader(packed), maxParts*binary.MaxVarintLen64))
+	for err == nil && len(raw) > 0 {
+		n, width := binary.Uvarint(raw)
+		if width <= 0 {
+			return nil
+		}
+		numbers, raw = append(numbers, n), raw[width:]
+	}
+	return numbers
+}
