@@ -94,8 +94,20 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 		return size, failure(a, err, 201, 200)
 	}
 	inParts := putInParts(objects, int(size/s3PartBytes), s3[:s3PartConnections])
-	_, err = r.row(ctx, w, "put "+sizeName(size)+", S3 in parts",
-		loop{conns: rest[:1], count: 1, op: whole}, loop{conns: s3[:1], count: 1, op: inParts})
+	once := func(conns []*conn, op operation) loop { return loop{conns: conns[:1], count: 1, op: op} }
+	if _, err = r.row(ctx, w, "put "+sizeName(size)+", S3 in parts", once(rest, whole), once(s3, inParts)); err != nil {
+		return err
+	}
+	back := func(s *fileSet) operation {
+		return func(w *worker, n uint64) (int64, string) {
+			a, err := w.conn.do(request{method: "GET", path: s.path(n), sink: io.Discard})
+			if err == nil && a.length != size {
+				return 0, codeWrongContent
+			}
+			return size, failure(a, err, 200)
+		}
+	}
+	_, err = r.row(ctx, w, "get "+sizeName(size), once(rest, back(files)), once(s3, back(objects)))
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -122,6 +123,12 @@ func (c *caller) authorize(r *request) (granted bool, err error) {
 
 // mayCopy refuses a copy whose source the caller may not read.
 func (c *caller) mayCopy(r *request, source string) error {
+	if err := utils.ValidateCopySource(strings.TrimPrefix(source, "/")); err != nil {
+		if c.who != anonymous && codeOf(c.need(r.http, r.bucket)) == "NoSuchBucket" {
+			return s3err.GetBucketErr(s3err.ErrNoSuchBucket, r.bucket)
+		}
+		return err
+	}
 	bucket, key, version, err := backend.ParseCopySource(source)
 	if err != nil {
 		return err

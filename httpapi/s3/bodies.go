@@ -1,8 +1,12 @@
 package s3
 
 import (
+	"bytes"
+	"io"
 	"sync/atomic"
 
+	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 )
 
@@ -22,24 +26,53 @@ func (r *request) checkBody() error {
 		return nil
 	case size == -1:
 		return s3err.GetAPIError(s3err.ErrMissingContentLength)
-	case size > maxRequestBytes:
+	case size > maxRequestBytes && !r.isForm(), int64(size) > maxFormBytes:
 		return s3err.GetAPIError(s3err.ErrEntityTooLarge)
 	}
 	return nil
 }
 
-// formMemory counts the declared bytes of the forms under way.
+// mendTrailer removes the extra line feed that minio-go sends behind the checksum in a signed trailer. S3 accepts it,
+// but the library takes it for a part of the checksum.
+func (r *request) mendTrailer() {
+	const odd = "=\n\r\nx-amz-trailer-signature:" // every checksum ends with padding
+	const tailBytes = len(odd) + 64 + len("\r\n\r\n")
+	body, size := r.http.RequestBodyStream(), r.http.Request.Header.ContentLength()
+	if body == nil || size < tailBytes || r.header("X-Amz-Content-Sha256") != "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" {
+		return
+	}
+	var tail bytes.Buffer
+	loadTail := readFunc(func([]byte) (int, error) {
+		if _, err := tail.ReadFrom(body); err != nil {
+			return 0, err
+		}
+		if bytes.HasPrefix(tail.Bytes(), []byte(odd)) {
+			tail.Next(1)
+			tail.Bytes()[0] = '='
+		}
+		return 0, io.EOF
+	})
+	mended := io.MultiReader(io.LimitReader(body, int64(size-tailBytes)), loadTail, &tail)
+	r.http.SetUserValue(string(utils.ContextKeyBodyReader), mended)
+}
+
+// formMemory counts the bytes that the library may hold of the forms under way.
 type formMemory struct{ bytes atomic.Int64 }
 
-// hold calls serve, unless r is a form for which there is no room.
-func (m *formMemory) hold(r *request, serve func()) error {
+// hold passes r to the library, unless it is a form for which there is no room.
+func (m *formMemory) hold(r *request, library fasthttp.RequestHandler) error {
 	if r.isForm() {
 		size := int64(max(r.http.Request.Header.ContentLength(), 0))
+		if size > maxRequestBytes {
+			size = maxFieldsBytes
+		}
 		defer m.bytes.Add(-size)
 		if m.bytes.Add(size) > maxFormsBytes {
 			return s3err.GetAPIError(s3err.ErrSlowDown)
 		}
+		r.serveForm(library)
+		return nil
 	}
-	serve()
+	library(r.http)
 	return nil
 }

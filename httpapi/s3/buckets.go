@@ -124,6 +124,9 @@ func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
 		return f.failure(err)
 	}
 	if !empty {
+		if rules, err := c.rules(ctx, bucket); err == nil && len(rules) > 0 {
+			return s3err.GetBucketErr(s3err.ErrVersionedBucketNotEmpty, bucket)
+		}
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, bucket)
 	}
 	if err := c.abortAll(ctx, bucket); err != nil {

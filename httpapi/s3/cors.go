@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"strings"
@@ -31,10 +32,24 @@ func (f *files) GetBucketCors(ctx context.Context, bucket string) ([]byte, error
 	return []byte(record.setting(metaCORS)), nil
 }
 
+// mendCORS makes the library's answer what S3 sends: rules have a namespace, and credentials are allowed or not named.
+func (r *request) mendCORS() {
+	const credentials = "Access-Control-Allow-Credentials"
+	response := &r.http.Response
+	if string(response.Header.Peek(credentials)) == "false" {
+		response.Header.Del(credentials)
+	}
+	if r.action == auth.GetBucketCorsAction {
+		const root = `<CORSConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`
+		body := bytes.Replace(response.Body(), []byte("<CORSConfiguration>"), []byte(root), 1)
+		writeXML(response, response.StatusCode(), body)
+	}
+}
+
 // claimedKey returns the access key that a request names, or "". The signature may be wrong.
 func (r *request) claimedKey() string {
 	_, credential, _ := strings.Cut(r.header("Authorization"), "Credential=")
-	access, _, _ := strings.Cut(cmp.Or(r.query("X-Amz-Credential"), credential), "/")
+	access, _, _ := strings.Cut(cmp.Or(r.query("X-Amz-Credential"), r.query("AWSAccessKeyId"), credential), "/")
 	return access
 }
 

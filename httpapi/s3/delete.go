@@ -107,6 +107,9 @@ func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (o
 	for i, object := range objects {
 		var refused s3err.S3Error
 		if !errors.As(f.failure(errs[i]), &refused) {
+			if gone[i].VersionId != nil && gone[i].DeleteMarker == nil {
+				gone[i].DeleteMarker = new(false)
+			}
 			out.Deleted = append(out.Deleted, gone[i])
 			continue
 		}

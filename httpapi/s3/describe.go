@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
 	"tiercel/cluster/model"
@@ -34,6 +35,9 @@ func (f *files) GetObjectAttributes(
 	ctx context.Context, in *s3.GetObjectAttributesInput,
 ) (out s3response.GetObjectAttributesResponse, err error) {
 	c, path, row, err := f.object(ctx, *in.Bucket, *in.Key, backend.GetStringFromPtr(in.VersionId), model.RoleReadOnly)
+	if codeOf(err) == "MethodNotAllowed" { // a delete marker
+		return out, s3err.GetAPIError(s3err.ErrNoSuchKey)
+	}
 	if err != nil {
 		return out, f.failure(err)
 	}

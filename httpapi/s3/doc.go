@@ -2,7 +2,8 @@
 // limits: the object k of the bucket b is the file /b/k of the tenant of whoever signs the request.
 //
 // The protocol itself (signatures, XML, chunked bodies, presigned URLs) is done by github.com/versity/versitygw. This
-// package is what it calls a backend: buckets.go, objects.go, list.go, multipart.go.
+// package is what it calls a backend: buckets.go, objects.go, list.go, multipart.go. Plain GETs and small PUTs reach
+// it without the library (direct.go).
 //
 // Before the library sees a request, request.go finds its operation. Once the signature is checked, access.go decides
 // on it by the role of the key and the policy of the bucket (policy.go, record.go).

@@ -22,7 +22,6 @@ var codes = map[model.Code]struct {
 	model.CodePermissionDenied:     {"AccessDenied", http.StatusForbidden},
 	model.CodeLicenseDenied:        {"AccessDenied", http.StatusForbidden},
 	model.CodeQuotaExceeded:        {"QuotaExceeded", http.StatusForbidden},
-	model.CodePreconditionFailed:   {"PreconditionFailed", http.StatusPreconditionFailed},
 	model.CodeConflict:             {"OperationAborted", http.StatusConflict},
 	model.CodeOverloaded:           {"SlowDown", http.StatusServiceUnavailable},
 	model.CodeNoMaster:             {"ServiceUnavailable", http.StatusServiceUnavailable},
@@ -53,6 +52,8 @@ func translate(err error) s3err.S3Error {
 		return own
 	case isNotFound(err):
 		return s3err.GetAPIError(s3err.ErrNoSuchKey)
+	case model.CodeOf(err) == model.CodePreconditionFailed: // our message names versions, which S3 does not compare
+		return s3err.GetAPIError(s3err.ErrPreconditionFailed)
 	case errors.As(err, &coded):
 		if c, known := codes[coded.Code]; known {
 			return s3err.APIError{Code: c.code, Description: coded.Message, HTTPStatusCode: c.status}

@@ -1,11 +1,9 @@
 package s3
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 
@@ -105,6 +103,13 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	if err := checkTags(in.Tagging); err != nil {
 		return nil, err
 	}
+	size := *in.ContentLength
+	if r := requestOf(ctx); r.isForm() {
+		if in.Body, err = r.formFile(in.Body); err != nil {
+			return nil, err
+		}
+		size = -1 // the declared size includes all that follows the file
+	}
 	sumKind, sum := sentChecksum(in)
 	body, err := newContent(in.Body, cmp.Or(sumKind, kindOf(in.ChecksumAlgorithm), defaultKind), sum)
 	if err != nil {
@@ -115,7 +120,7 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	if strings.HasSuffix(*in.Key, "/") && *in.ContentLength == 0 {
 		kind = backend.DirContentType
 	}
-	req := &model.PutRequest{Tenant: c.tenant, Path: path, Tier: tier, ContentType: kind, Meta: a.meta(), Size: *in.ContentLength}
+	req := &model.PutRequest{Tenant: c.tenant, Path: path, Tier: tier, ContentType: kind, Meta: a.meta(), Size: size}
 	if err := c.conditions(ctx, path, in.IfMatch, in.IfNoneMatch, req); err != nil {
 		return nil, err
 	}
@@ -248,9 +253,6 @@ func tagCount(row *messages.FileRow) *int32 {
 	return nil
 }
 
-// readAhead is how much of a file is read at once.
-const readAhead = 1 << 20
-
 // GetObject reads an object.
 func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
 	r, err := f.read(ctx, &s3.HeadObjectInput{
@@ -276,11 +278,8 @@ func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	if err != nil {
 		return nil, f.failure(err)
 	}
-	content = io.LimitReader(content, r.length)
-	ahead := bufio.NewReaderSize(content, int(min(r.length, readAhead)))
-	if _, err := ahead.Peek(1); err != nil && err != io.EOF {
-		return nil, f.failure(err) // while it still can be said
+	if out.Body, err = readAhead(content, r.length); err != nil {
+		return nil, f.failure(err)
 	}
-	out.Body = io.NopCloser(ahead)
 	return out, nil
 }

@@ -86,8 +86,8 @@ var versionActions = map[auth.Action]auth.Action{
 const tenantParameter = "tenant"
 
 var (
-	// commonParameters may come with any operation. The last three get the library's refusal of signature version 2.
-	commonParameters = []string{"", "x-id", tenantParameter, "AWSAccessKeyId", "Signature", "Expires"}
+	// commonParameters may come with any operation.
+	commonParameters = []string{"", "x-id", tenantParameter}
 	// listParameters are the parameters of lists. Clients also send them without a value.
 	listParameters = []string{
 		"prefix", "delimiter", "marker", "start-after", "continuation-token", "encoding-type", "fetch-owner", "list-type",
@@ -126,11 +126,7 @@ func readRequest(ctx *fasthttp.RequestCtx, domain string) (*request, error) {
 	if err != nil {
 		return nil, s3err.GetAPIError(s3err.ErrInvalidURI)
 	}
-	if domain != "" {
-		if bucket, _, found := strings.Cut(string(ctx.Host()), "."+domain); found && bucket != "" {
-			path = "/" + bucket + path
-		}
-	}
+	path = hostBucket(ctx, domain) + path
 	r := &request{http: ctx, route: route{method: string(ctx.Method())}}
 	r.bucket, r.key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	onlySlashes := r.key != "" && strings.Trim(r.key, "/") == "" // the library would take it for the bucket
@@ -145,8 +141,21 @@ func readRequest(ctx *fasthttp.RequestCtx, domain string) (*request, error) {
 	return r, r.findAction()
 }
 
+// hostBucket returns "/" and the bucket that the host of a request names, or "".
+func hostBucket(ctx *fasthttp.RequestCtx, domain string) string {
+	if domain != "" {
+		if bucket, _, found := strings.Cut(string(ctx.Host()), "."+domain); found && bucket != "" {
+			return "/" + bucket
+		}
+	}
+	return ""
+}
+
 // findAction sets the subresource and the action, or refuses an operation that does not exist here.
 func (r *request) findAction() error {
+	if source := r.header("X-Amz-Copy-Source"); source != "" && r.method != "PUT" && r.query("uploadId") != "" {
+		return s3err.GetInvalidArgumentErr(s3err.InvalidArgCopySource, source)
+	}
 	actions, kind := bucketActions, s3err.ResourceTypeBucket
 	if r.key != "" {
 		actions, kind = objectActions, s3err.ResourceTypeObject

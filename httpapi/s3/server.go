@@ -96,8 +96,12 @@ func New(cfg Config) (fasthttp.RequestHandler, error) {
 	}, nil
 }
 
-// serve passes a request to the library, or returns why it does not.
+// serve answers a request, mostly through the library, or returns why it does not.
 func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler) error {
+	if err := f.upgradeSignature(ctx); err != nil {
+		f.audit(ctx, hostBucket(ctx, f.Domain)+string(ctx.Path()), err)
+		return err
+	}
 	r, err := readRequest(ctx, f.Domain)
 	if err != nil {
 		return err
@@ -106,9 +110,14 @@ func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler)
 		return err
 	}
 	ctx.SetUserValue(requestKey{}, r)
-	if err := f.forms.hold(r, func() { library(ctx) }); err != nil {
+	if served, err := f.serveDirectly(r); served {
 		return err
 	}
+	r.mendTrailer()
+	if err := f.forms.hold(r, library); err != nil {
+		return err
+	}
+	r.mendCORS()
 	if r.answer != nil {
 		writeXML(&ctx.Response, fasthttp.StatusOK, r.answer)
 	}
@@ -168,6 +177,7 @@ type files struct {
 	Config
 	records recordCache
 	forms   formMemory
+	signing signingKeys
 }
 
 // String names the backend.

@@ -47,6 +47,9 @@ func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutR
 	}
 	s.writes++
 	row := &messages.FileRow{Version: s.writes, Meta: req.Meta, ModifiedUnixMs: int64(s.writes) * 1000}
+	if req.Late != nil {
+		row.Meta = with(row.Meta, req.Late())
+	}
 	s.rows[req.Tenant+req.Path] = row
 	return &messages.PutReply{Row: row}, nil
 }
@@ -152,8 +155,6 @@ func (s *site) request(key, line, body string, headers ...string) *http.Request 
 	}
 	return req
 }
-
-const unsignedPayload = "UNSIGNED-PAYLOAD"
 
 func signer() *v4.Signer {
 	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })

@@ -32,12 +32,12 @@ type s3Endpoint struct {
 func (e s3Endpoint) url() string { return e.scheme + "://" + e.address }
 
 // s3Node starts one node that speaks "http" or "https".
-func s3Node(t *testing.T, scheme string) s3Endpoint {
+func s3Node(t *testing.T, scheme string, args ...string) s3Endpoint {
 	t.Helper()
 	ports, err := procs.FreePorts(1)
 	require.NoError(t, err)
 	e := s3Endpoint{scheme: scheme, address: fmt.Sprintf("127.0.0.1:%d", ports[0])}
-	args := []string{"--s3", e.address}
+	args = append(args, "--s3", e.address)
 	if scheme == "https" {
 		dir, operator := t.TempDir(), &fortress{t: t}
 		operator.must("certs", "init-ca", "--dir", dir)

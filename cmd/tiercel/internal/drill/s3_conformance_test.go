@@ -4,7 +4,6 @@ package drill
 
 import (
 	"encoding/json"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -19,7 +18,14 @@ import (
 type verdicts map[string]string
 
 func TestConformance_Versitygw(t *testing.T) {
-	out := runSuite(t, s3Node(t, "http"), `$CLIENTS/../../bin/s3-versity`)
+	// The suite expects the owner of a bucket, which is its tenant, to be named like the access key.
+	const secret = "a-secret-for-the-conformance-suite"
+	keys := t.TempDir() + "/keys.yaml"
+	text := "tokens: []\nkeys: [{name: suite, role: admin, tenant: default, access_key: default, secret_key: " +
+		secret + "}]"
+	require.NoError(t, os.WriteFile(keys, []byte(text), 0o600))
+	out := runSuite(t, s3Node(t, "http", "--auth-tokens", keys),
+		`AWS_ACCESS_KEY_ID=default AWS_SECRET_ACCESS_KEY=`+secret+` $CLIENTS/../../bin/s3-versity`)
 	got, running := verdicts{}, ""
 	for _, line := range regexp.MustCompile(`(RUN |PASS|FAIL) \x1b\[0m(.*)`).FindAllStringSubmatch(out, -1) {
 		switch line[1] {
@@ -76,12 +82,16 @@ func (got verdicts) judge(t *testing.T, suite string) {
 		}
 		t.Logf("%4d fail: %s", len(strings.Fields(names)), reason)
 	}
-	for _, name := range slices.Sorted(maps.Keys(got)) {
-		if got[name] == "" {
+	var unexpected []string
+	for name, why := range got {
+		if why == "" {
 			passed++
 		} else {
-			t.Errorf("%s: %s", name, got[name])
+			unexpected = append(unexpected, name+": "+why)
 		}
+	}
+	if slices.Sort(unexpected); len(unexpected) > 0 {
+		t.Errorf("unexpected failures:\n%s", strings.Join(unexpected, "\n"))
 	}
 	t.Logf("%s: %d of %d pass", suite, passed, total)
 }

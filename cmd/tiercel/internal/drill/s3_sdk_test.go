@@ -5,6 +5,7 @@ import (
 	"crypto/md5"
 	"fmt"
 	"io"
+	"mime/multipart"
 	"net/http"
 	"testing"
 
@@ -41,6 +42,7 @@ func TestS3_TheGoSDKGetsWhatItExpects(t *testing.T) {
 		t.Run(scheme+"/encodings", func(t *testing.T) { gzipIsStoredAndAWSChunkedIsNot(t, e, bucket) })
 		t.Run(scheme+"/damage", func(t *testing.T) { aDamagedBodyIsNotStored(t, e, bucket) })
 		t.Run(scheme+"/parts", func(t *testing.T) { partsOfDifferentSizesAreFoundAgain(t, e.sdk(), bucket) })
+		t.Run(scheme+"/form", func(t *testing.T) { aFormStoresItsFileAndNothingBehindIt(t, e, bucket) })
 		t.Run(scheme+"/uploads", func(t *testing.T) { pagesOfUploadsLoseNone(t, e.sdk(), bucket) })
 	}
 }
@@ -85,6 +87,28 @@ func aDamagedBodyIsNotStored(t *testing.T, e s3Endpoint, bucket *string) {
 	}
 	_, err := e.sdk().HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: bucket, Key: new("damaged")})
 	require.ErrorContains(t, err, "NotFound")
+}
+
+func aFormStoresItsFileAndNothingBehindIt(t *testing.T, e s3Endpoint, bucket *string) {
+	c := e.sdk()
+	form, err := s3.NewPresignClient(c).PresignPostObject(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: new("f")})
+	require.NoError(t, err)
+	for _, content := range [][]byte{nil, random(10), random(9 << 20)} {
+		var body bytes.Buffer
+		w := multipart.NewWriter(&body)
+		for name, value := range form.Values {
+			w.WriteField(name, value)
+		}
+		file, _ := w.CreateFormFile("file", "f")
+		file.Write(content)
+		w.WriteField("submit", "Upload")
+		w.Close()
+		browser := &http.Client{Transport: &http.Transport{TLSClientConfig: e.tls}}
+		response, err := browser.Post(e.url()+"/"+*bucket, w.FormDataContentType(), &body)
+		require.NoError(t, err)
+		require.Equal(t, http.StatusNoContent, response.StatusCode)
+		require.True(t, bytes.Equal(content, read(t, c, *bucket, "f")), "%d bytes", len(content))
+	}
 }
 
 func partsOfDifferentSizesAreFoundAgain(t *testing.T, c *s3.Client, bucket *string) {
