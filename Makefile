@@ -140,7 +140,7 @@ python:
 # Prepares the SDKs that the S3 drills try, and names each client that cannot run. The SDK for JavaScript needs
 # Node.js 20; s3fs needs root and FUSE.
 s3-clients:
-	-go -C .ci/s3 build -o ../../bin/s3-minio ./minio
+	go -C .ci/s3 build -o ../../bin/s3-minio ./minio
 	-cd .ci/s3 && npm ci --silent --no-audit --no-fund --ignore-scripts
 	@.ci/s3/have aws boto3 javascript minio-go rclone restic s3cmd s3fs || true
 

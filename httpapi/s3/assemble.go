@@ -36,7 +36,8 @@ func assemble(
 			return nil, nil, err
 		}
 		sums.Write(sum)
-		crc, err = utils.AddCRCChecksum(types.ChecksumAlgorithmCrc32c, crc, ownChecksum(row.Crc32C), int64(row.SizeBytes))
+		next := ownChecksum(row.Crc32C)
+		crc, err = utils.AddCRCChecksum(types.ChecksumAlgorithmCrc32c, crc, next, int64(row.SizeBytes))
 		if err != nil {
 			return nil, nil, err
 		}

@@ -157,7 +157,9 @@ func modified(row *messages.FileRow) *time.Time {
 }
 
 // contentMeta names the metadata that describes the content of a file.
-var contentMeta = []string{metaETag, metaChecksum, metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums}
+var contentMeta = []string{
+	metaETag, metaChecksum, metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums,
+}
 
 // sameContent is the metadata of a file that only its content has.
 func sameContent(row *messages.FileRow) map[string]string {

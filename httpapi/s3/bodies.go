@@ -38,7 +38,8 @@ func (r *request) mendTrailer() {
 	const odd = "=\n\r\nx-amz-trailer-signature:" // every checksum ends with padding
 	const tailBytes = len(odd) + 64 + len("\r\n\r\n")
 	body, size := r.http.RequestBodyStream(), r.http.Request.Header.ContentLength()
-	if body == nil || size < tailBytes || r.header("X-Amz-Content-Sha256") != "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" {
+	if body == nil || size < tailBytes ||
+		r.header("X-Amz-Content-Sha256") != "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" {
 		return
 	}
 	var tail bytes.Buffer

@@ -44,7 +44,7 @@ func newContent(body io.Reader, kind utils.HashType, sent string) (*content, err
 	return c, nil
 }
 
-// addDefaultSum computes the checksum of defaultKind, several times as fast as the library does.
+// addDefaultSum computes the checksum of defaultKind. The library's own code for it uses no vector instructions.
 func (c *content) addDefaultSum(sent string) {
 	body := c.body
 	c.crc = crc64nvme.New()

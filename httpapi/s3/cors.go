@@ -32,14 +32,9 @@ func (f *files) GetBucketCors(ctx context.Context, bucket string) ([]byte, error
 	return []byte(record.setting(metaCORS)), nil
 }
 
-// mendCORS makes the library's answer what S3 sends: rules have a namespace, and credentials are allowed or not named.
+// mendCORS adds the XML namespace that the library leaves out of a bucket's rules.
 func (r *request) mendCORS() {
-	const credentials = "Access-Control-Allow-Credentials"
-	response := &r.http.Response
-	if string(response.Header.Peek(credentials)) == "false" {
-		response.Header.Del(credentials)
-	}
-	if r.action == auth.GetBucketCorsAction {
+	if response := &r.http.Response; r.action == auth.GetBucketCorsAction {
 		const root = `<CORSConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`
 		body := bytes.Replace(response.Body(), []byte("<CORSConfiguration>"), []byte(root), 1)
 		writeXML(response, response.StatusCode(), body)

@@ -54,6 +54,7 @@ func (r *request) formFile(rest io.Reader) (io.Reader, error) {
 		return nil, s3err.GetAPIError(s3err.ErrMalformedPOSTRequest)
 	}
 	boundary := strings.TrimSpace(parameters["boundary"])
-	framed := io.MultiReader(strings.NewReader("--"+boundary+"\r\n\r\n"), rest, strings.NewReader("\r\n--"+boundary+"--"))
+	framed := io.MultiReader(strings.NewReader("--"+boundary+"\r\n\r\n"), rest,
+		strings.NewReader("\r\n--"+boundary+"--"))
 	return multipart.NewReader(framed, boundary).NextRawPart()
 }

@@ -153,8 +153,9 @@ func (f *files) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (o
 	}
 	out = s3response.ListObjectsV2Result{
 		Name: in.Bucket, Prefix: textOrNil(backend.GetStringFromPtr(in.Prefix)),
-		StartAfter: textOrNil(backend.GetStringFromPtr(in.StartAfter)), ContinuationToken: textOrNil(backend.GetStringFromPtr(in.ContinuationToken)),
-		MaxKeys: &most, Delimiter: textOrNil(backend.GetStringFromPtr(in.Delimiter)),
+		StartAfter:        textOrNil(backend.GetStringFromPtr(in.StartAfter)),
+		ContinuationToken: textOrNil(backend.GetStringFromPtr(in.ContinuationToken)),
+		MaxKeys:           &most, Delimiter: textOrNil(backend.GetStringFromPtr(in.Delimiter)),
 		EncodingType: in.EncodingType, KeyCount: new(int32(len(p.objects) + len(p.prefixes))), IsTruncated: new(p.next != ""),
 		Contents: p.objects, CommonPrefixes: p.prefixes,
 	}

@@ -3,6 +3,7 @@ package s3
 import (
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
@@ -100,7 +101,9 @@ func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 }
 
 // putPart stores a part. It takes the place of an earlier one of its number. in is nil for a copy.
-func (c *caller) putPart(ctx context.Context, bucket, key, id string, number int32, size int64, read io.Reader, in *s3.UploadPartInput) (*messages.FileRow, error) {
+func (c *caller) putPart(
+	ctx context.Context, bucket, key, id string, number int32, size int64, read io.Reader, in *s3.UploadPartInput,
+) (*messages.FileRow, error) {
 	upload, err := c.upload(ctx, bucket, key, id)
 	if err != nil {
 		return nil, err

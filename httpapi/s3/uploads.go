@@ -103,7 +103,9 @@ func (f *files) ListMultipartUploads(
 }
 
 // firstUploads returns the entries of a page, and one more if there is one. An entry without an id is a common prefix.
-func (c *caller) firstUploads(ctx context.Context, q *s3response.ListMultipartUploadsResult) ([]s3response.Upload, error) {
+func (c *caller) firstUploads(
+	ctx context.Context, q *s3response.ListMultipartUploadsResult,
+) ([]s3response.Upload, error) {
 	var found []s3response.Upload
 	for after, more := "", true; more; more = after != "" {
 		page, err := c.entries(ctx, &messages.List{Prefix: uploadsDir, After: after})
@@ -116,7 +118,8 @@ func (c *caller) firstUploads(ctx context.Context, q *s3response.ListMultipartUp
 			if head, _, grouped := strings.Cut(rest, q.Delimiter); grouped && q.Delimiter != "" {
 				u = s3response.Upload{Key: q.Prefix + head + q.Delimiter}
 			}
-			behind := u.Key > q.KeyMarker || u.Key == q.KeyMarker && q.UploadIDMarker != "" && u.UploadID > q.UploadIDMarker
+			behind := u.Key > q.KeyMarker ||
+				u.Key == q.KeyMarker && q.UploadIDMarker != "" && u.UploadID > q.UploadIDMarker
 			if wanted && behind && file.Row.Meta[metaBucket] == q.Bucket {
 				found = append(found, u)
 			}

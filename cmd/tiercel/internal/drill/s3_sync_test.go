@@ -45,7 +45,7 @@ aws="aws --endpoint-url $URL --cli-read-timeout 0"
 $aws s3 mb s3://models
 $aws s3 sync --only-show-errors $TREE s3://models
 $aws s3 sync --only-show-errors s3://models back
-diff -r $TREE back`, "TREE="+s3Tree(t, 100), "AWS_RETRY_MODE=legacy", "AWS_MAX_ATTEMPTS=20")
+diff -r $TREE back`, "TREE="+s3Tree(t, 100), "AWS_RETRY_MODE=standard", "AWS_MAX_ATTEMPTS=20")
 	output, ended := &said{}, make(chan error, 1)
 	sync.Stdout, sync.Stderr = output, output
 	go func() { ended <- sync.Run() }()
