@@ -105,7 +105,7 @@ func s3Tree(t *testing.T, small int) string {
 
 // s3Scripts store the files of $TREE in $BUCKET, and bring them back as ./back.
 var s3Scripts = map[string]string{
-	"aws": `aws="aws --endpoint-url $URL ${CA:+--ca-bundle $CA}"
+	"aws": `aws="aws --region us-east-1 --endpoint-url $URL ${CA:+--ca-bundle $CA}"
 $aws s3api create-bucket --bucket $BUCKET
 $aws s3 sync --only-show-errors --storage-class STANDARD_IA $TREE s3://$BUCKET/t
 $aws s3api head-object --bucket $BUCKET --key t/large | grep STANDARD_IA
