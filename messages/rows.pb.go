@@ -403,6 +403,7 @@ type FileRow struct {
 	Meta            map[string]string      `protobuf:"bytes,10,rep,name=meta,proto3" json:"meta,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	TierAsked       uint32                 `protobuf:"varint,11,opt,name=tier_asked,json=tierAsked,proto3" json:"tier_asked,omitempty"`          // 0: the path's default
 	FirstVersion    uint64                 `protobuf:"varint,12,opt,name=first_version,json=firstVersion,proto3" json:"first_version,omitempty"` // the version id, if that is not `version`: the row was made current again, or retiered
+	RestoredFrom    uint64                 `protobuf:"varint,19,opt,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"` // id of the old version whose content and attributes it has; 0: none
 	Versioned       bool                   `protobuf:"varint,13,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // written while versioning was enabled; otherwise S3 calls it the null version
 	DeleteMarker    bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // stands for a deletion and has no content
 	// When it became the current version, and when it was replaced, on its tenant's VersionClock. 0: before versioning
@@ -526,6 +527,13 @@ func (x *FileRow) GetTierAsked() uint32 {
 func (x *FileRow) GetFirstVersion() uint64 {
 	if x != nil {
 		return x.FirstVersion
+	}
+	return 0
+}
+
+func (x *FileRow) GetRestoredFrom() uint64 {
+	if x != nil {
+		return x.RestoredFrom
 	}
 	return 0
 }
@@ -1141,6 +1149,7 @@ type VersionClock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NewestStamp   uint64                 `protobuf:"varint,1,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`
 	EraStarts     []uint64               `protobuf:"varint,2,rep,packed,name=era_starts,json=eraStarts,proto3" json:"era_starts,omitempty"` // the first stamp of each era after the first
+	EditedAt      uint64                 `protobuf:"varint,3,opt,name=edited_at,json=editedAt,proto3" json:"edited_at,omitempty"`           // log index of the newest change of a rule, or deletion of a version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1189,6 +1198,13 @@ func (x *VersionClock) GetEraStarts() []uint64 {
 	return nil
 }
 
+func (x *VersionClock) GetEditedAt() uint64 {
+	if x != nil {
+		return x.EditedAt
+	}
+	return 0
+}
+
 // versioning row: p/<tenant>\0<prefix>. The rule with the longest prefix applies to a path.
 // null row: n/<tenant>\0<path> -> id of the path's old version that is not `versioned`, 16 hex
 type VersioningRow struct {
@@ -1196,7 +1212,7 @@ type VersioningRow struct {
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // a directory, with "/" at its end
 	State         VersioningState        `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
 	KeepSeconds   uint64                 `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`       // how long a replaced version is kept; 0: for ever
-	CompleteStamp uint64                 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // every version that was current at this stamp or later is still kept
+	CompleteStamp uint64                 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1259,6 +1275,51 @@ func (x *VersioningRow) GetCompleteStamp() uint64 {
 	return 0
 }
 
+// expired row: h/<tenant>. Where the history of a tenant has gaps because versions have expired.
+type ExpiredRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Gaps          []*ExpiredRow_Gap      `protobuf:"bytes,1,rep,name=gaps,proto3" json:"gaps,omitempty"` // by prefix; none begins with another
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiredRow) Reset() {
+	*x = ExpiredRow{}
+	mi := &file_messages_rows_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiredRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiredRow) ProtoMessage() {}
+
+func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
+func (*ExpiredRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
 // expiry row: x. Its clock counts the time for which masters have run, so a wrong date expires nothing.
 type ExpiryRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1273,7 +1334,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1346,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1359,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1349,7 +1410,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1422,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1435,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1415,7 +1476,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1488,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1501,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1471,7 +1532,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1544,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1557,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1548,7 +1609,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1621,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1634,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -1637,7 +1698,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1710,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1723,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -1792,7 +1853,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1865,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1878,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -1901,7 +1962,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +1974,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +1987,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2100,7 +2161,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2173,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2186,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2170,7 +2231,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2243,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2256,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2320,7 +2381,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2393,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2406,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2390,7 +2451,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2463,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2476,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -2572,7 +2633,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2645,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2658,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -2738,7 +2799,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2811,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2824,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -2800,7 +2861,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +2873,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +2886,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -2871,7 +2932,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2883,7 +2944,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +2957,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -2970,7 +3031,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3043,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3056,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3099,7 +3160,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3111,7 +3172,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,6 +3202,58 @@ func (x *LinkStamp_Seen) GetTimeUs() uint64 {
 	return 0
 }
 
+type ExpiredRow_Gap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                               // of the paths
+	BeforeStamp   uint64                 `protobuf:"varint,2,opt,name=before_stamp,json=beforeStamp,proto3" json:"before_stamp,omitempty"` // versions that were current before it may be missing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiredRow_Gap) Reset() {
+	*x = ExpiredRow_Gap{}
+	mi := &file_messages_rows_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiredRow_Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiredRow_Gap) ProtoMessage() {}
+
+func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
+func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{10, 0}
+}
+
+func (x *ExpiredRow_Gap) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *ExpiredRow_Gap) GetBeforeStamp() uint64 {
+	if x != nil {
+		return x.BeforeStamp
+	}
+	return 0
+}
+
 var File_messages_rows_proto protoreflect.FileDescriptor
 
 const file_messages_rows_proto_rawDesc = "" +
@@ -3156,7 +3269,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xea\x05\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\x8f\x06\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3172,7 +3285,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	" \x03(\v2\x1d.tiercel.v1.FileRow.MetaEntryR\x04meta\x12\x1d\n" +
 	"\n" +
 	"tier_asked\x18\v \x01(\rR\ttierAsked\x12#\n" +
-	"\rfirst_version\x18\f \x01(\x04R\ffirstVersion\x12\x1c\n" +
+	"\rfirst_version\x18\f \x01(\x04R\ffirstVersion\x12#\n" +
+	"\rrestored_from\x18\x13 \x01(\x04R\frestoredFrom\x12\x1c\n" +
 	"\tversioned\x18\r \x01(\bR\tversioned\x12#\n" +
 	"\rdelete_marker\x18\x0e \x01(\bR\fdeleteMarker\x12!\n" +
 	"\fstored_stamp\x18\x0f \x01(\x04R\vstoredStamp\x12%\n" +
@@ -3247,16 +3361,23 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\alimited\x18\x04 \x01(\bR\alimited\x12)\n" +
 	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x12=\n" +
 	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x125\n" +
-	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"P\n" +
+	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"m\n" +
 	"\fVersionClock\x12!\n" +
 	"\fnewest_stamp\x18\x01 \x01(\x04R\vnewestStamp\x12\x1d\n" +
 	"\n" +
-	"era_starts\x18\x02 \x03(\x04R\teraStarts\"\xa4\x01\n" +
+	"era_starts\x18\x02 \x03(\x04R\teraStarts\x12\x1b\n" +
+	"\tedited_at\x18\x03 \x01(\x04R\beditedAt\"\xa4\x01\n" +
 	"\rVersioningRow\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
 	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
-	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"\x91\x01\n" +
+	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"~\n" +
+	"\n" +
+	"ExpiredRow\x12.\n" +
+	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x1a@\n" +
+	"\x03Gap\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12!\n" +
+	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\x91\x01\n" +
 	"\tExpiryRow\x12\x1d\n" +
 	"\n" +
 	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x17\n" +
@@ -3529,7 +3650,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -3546,61 +3667,64 @@ var file_messages_rows_proto_goTypes = []any{
 	(*TenantRow)(nil),        // 12: tiercel.v1.TenantRow
 	(*VersionClock)(nil),     // 13: tiercel.v1.VersionClock
 	(*VersioningRow)(nil),    // 14: tiercel.v1.VersioningRow
-	(*ExpiryRow)(nil),        // 15: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 16: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 17: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 18: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 19: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 20: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 21: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 22: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 23: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 24: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 25: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 26: tiercel.v1.Settings
-	(*JobRow)(nil),           // 27: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 28: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 29: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 30: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 31: tiercel.v1.CommandResult
-	nil,                      // 32: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),   // 33: tiercel.v1.LinkStamp.Seen
-	nil,                      // 34: tiercel.v1.CommandResult.DetailsEntry
+	(*ExpiredRow)(nil),       // 15: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),        // 16: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 17: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 18: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 19: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 20: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 21: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 22: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 23: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 24: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 25: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 26: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 27: tiercel.v1.Settings
+	(*JobRow)(nil),           // 28: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 29: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 30: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 31: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 32: tiercel.v1.CommandResult
+	nil,                      // 33: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),   // 34: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),   // 35: tiercel.v1.ExpiredRow.Gap
+	nil,                      // 36: tiercel.v1.CommandResult.DetailsEntry
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	32, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	33, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	7,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	33, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	34, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	5,  // 4: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 5: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	9,  // 6: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	10, // 7: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
 	13, // 8: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
 	1,  // 9: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	17, // 10: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	31, // 11: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	31, // 12: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 13: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	21, // 14: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 15: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 16: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	30, // 17: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	29, // 18: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	26, // 19: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	24, // 20: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	25, // 21: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	23, // 22: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	25, // 23: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	3,  // 24: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 25: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	28, // 26: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	34, // 27: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	35, // 10: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	18, // 11: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	32, // 12: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	32, // 13: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 14: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	22, // 15: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 16: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 17: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	31, // 18: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	30, // 19: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	27, // 20: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	25, // 21: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	26, // 22: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	24, // 23: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	26, // 24: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	3,  // 25: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 26: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	29, // 27: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	36, // 28: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -3615,7 +3739,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -107,6 +107,9 @@ func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (o
 	for i, object := range objects {
 		var refused s3err.S3Error
 		if !errors.As(f.failure(errs[i]), &refused) {
+			if gone[i].VersionId != nil && gone[i].DeleteMarker == nil {
+				gone[i].DeleteMarker = new(false)
+			}
 			out.Deleted = append(out.Deleted, gone[i])
 			continue
 		}
@@ -114,4 +117,25 @@ func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (o
 		out.Error = append(out.Error, types.Error{Key: object.Key, VersionId: object.VersionId, Code: &base.Code, Message: &base.Description})
 	}
 	return out, nil
+}
+
+// abortAll ends the multipart uploads of a bucket that is being deleted.
+func (c *caller) abortAll(ctx context.Context, bucket string) error {
+	for after, more := "", true; more; more = after != "" {
+		page, err := c.entries(ctx, &messages.List{Prefix: uploadsDir, After: after})
+		if err != nil {
+			return err
+		}
+		for _, file := range page.Files {
+			if file.Row.Meta[metaBucket] != bucket {
+				continue
+			}
+			if _, err := c.Store.Delete(ctx, c.tenant, file.Path, nil); err != nil && !isNotFound(err) {
+				return err
+			}
+			c.removeParts(ctx, file.Path[len(uploadsDir):])
+		}
+		after = page.Next
+	}
+	return nil
 }
