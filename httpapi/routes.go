@@ -46,7 +46,7 @@ func storageRoutes() []declaration {
 		{"POST", "/copy", needWrite, (*call).copyFile, json},
 		{"POST", "/retier", needWrite, (*call).retierFiles, json},
 		{"GET", "/versions", needRead, (*call).listVersions, nil},
-		{"POST", "/versions/restore", needWrite, (*call).restoreVersion, json},
+		{"POST", "/rollback", needWrite, (*call).rollBack, json},
 		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
 		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
 		{"POST", "/batch", needWrite, (*call).postBatch, (*call).expectBatch},

@@ -24,13 +24,13 @@ var (
 		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{}, api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{}, api.PlacedVolume{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
-		api.VersionListing{}, api.VersionRef{}, api.VersioningRules{},
+		api.VersionListing{}, api.VersioningRules{},
 		api.Link{}, api.LinkList{}, api.LinkAmount{}, api.LinkCopy{}, api.LinkComparison{}, api.LinkRemoval{},
 		api.LinkFile{}, api.LinkFileList{},
 	}
 	requests = []any{
 		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{}, api.RebalanceRequest{}, api.JobRequest{},
-		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.LinkRequest{}, api.LinkChange{},
+		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.Rollback{}, api.LinkRequest{}, api.LinkChange{},
 		api.Config{}, // the schema is that of the change, too, in which every setting may be left out
 	}
 )

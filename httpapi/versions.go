@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"math"
 	"strconv"
 	"time"
@@ -67,32 +69,45 @@ func (c *call) deleteVersion(ctx context.Context, tenant, path, version string) 
 	return err
 }
 
-// restoreVersion answers POST /versions/restore with the version that is current afterwards.
-func (c *call) restoreVersion() (err error) {
-	change := &messages.ChangeVersion{Action: messages.ChangeVersion_RESTORE}
+// rollBack answers POST /rollback: 204.
+func (c *call) rollBack() (err error) {
+	change := &messages.ChangeVersion{Action: messages.ChangeVersion_ROLL_BACK}
 	if change.Tenant, err = readTenant(c.h.tenant); err != nil {
 		return err
 	}
-	obj, err := c.readObject("path", "version")
+	text, err := c.readJSON()
+	if err == nil {
+		_, err = decoderOf(text)
+	}
 	if err != nil {
 		return err
 	}
-	if change.Path, err = obj.text("path"); err != nil { // the gateway checks it
-		return err
+	var asked struct {
+		Steps []struct {
+			Path    string
+			Version *int64 // a missing one must not delete the file
+		}
 	}
-	if err := checkWritable(change.Path); err != nil {
-		return err
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	malformed := badJSON(`the body must be {"steps":[{"path":PATH,"version":NUMBER},…]}; the version 0 deletes the file`)
+	if !json.Valid(text) || dec.Decode(&asked) != nil || len(asked.Steps) == 0 {
+		return malformed
 	}
-	if change.VersionId, err = obj.count("version"); err != nil || change.VersionId == 0 {
-		return badJSON("the field \"version\" must be a number that GET /versions lists")
+	for _, step := range asked.Steps {
+		if step.Version == nil || *step.Version < 0 {
+			return malformed
+		}
+		if err := checkWritable(step.Path); err != nil {
+			return err
+		}
+		change.Steps = append(change.Steps, &messages.ChangeVersion_Step{Path: step.Path, VersionId: uint64(*step.Version)})
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	result, err := c.s.gw.ChangeVersion(ctx, change)
-	if err != nil {
-		return err
-	}
-	return c.answerValue(api.VersionRef{Path: change.Path, Version: result.Version})
+	_, err = c.s.gw.ChangeVersion(ctx, change)
+	c.ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return err
 }
 
 // listVersions answers GET /versions: all versions, or with ?at= those that were current at one moment.
@@ -197,7 +212,7 @@ func (c *call) listVersioning() error {
 	if err != nil {
 		return err
 	}
-	out := api.VersioningRules{Rules: []api.VersioningRule{}}
+	out := api.VersioningRules{Tenant: req.Tenant, Rules: []api.VersioningRule{}}
 	for _, row := range reply.Rules {
 		rule := api.VersioningRule{Prefix: row.Prefix, State: api.VersioningSuspended, KeepSeconds: row.KeepSeconds}
 		if row.State == messages.VersioningState_VERSIONING_ENABLED {

@@ -41,7 +41,7 @@ func TestVersions_ABadRequestNeverMeansTheCurrentFile(t *testing.T) {
 	for _, query := range []string{"at=", "at=yesterday", "cursor=" + encodeCursor("default", "", "versions", "short")} {
 		wantError(t, w.do("GET", storageURL+"/versions?"+query, nil), 400, "invalid_argument")
 	}
-	wantError(t, w.do("POST", storageURL+"/versions/restore", strings.NewReader(`{"path":"/a"}`)), 400, "invalid_argument")
+	wantError(t, w.do("POST", storageURL+"/rollback", strings.NewReader(`{"steps":[{"path":"/a"}]}`)), 400, "invalid_argument")
 	wantError(t, w.do("PUT", storageURL+"/versioning", strings.NewReader(`{"prefix":"/"}`)), 400, "invalid_argument")
 	assert.Equal(t, "x", string(w.get("/a").body))
 }

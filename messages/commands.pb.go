@@ -31,6 +31,7 @@ const (
 	ChangeVersion_DELETE             ChangeVersion_Action = 1 // for good. If it was the newest, the one before it becomes current
 	ChangeVersion_RESTORE            ChangeVersion_Action = 2 // its content and attributes become a new current version; no bytes are copied
 	ChangeVersion_SET_META           ChangeVersion_Action = 3 // sets one hidden entry of its metadata; an empty value removes the entry
+	ChangeVersion_ROLL_BACK          ChangeVersion_Action = 4 // all of `steps` or none, at one moment. path and version_id are not used
 )
 
 // Enum value maps for ChangeVersion_Action.
@@ -40,12 +41,14 @@ var (
 		1: "DELETE",
 		2: "RESTORE",
 		3: "SET_META",
+		4: "ROLL_BACK",
 	}
 	ChangeVersion_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
 		"DELETE":             1,
 		"RESTORE":            2,
 		"SET_META":           3,
+		"ROLL_BACK":          4,
 	}
 )
 
@@ -1728,6 +1731,7 @@ type ChangeVersion struct {
 	Action        ChangeVersion_Action   `protobuf:"varint,4,opt,name=action,proto3,enum=tiercel.v1.ChangeVersion_Action" json:"action,omitempty"`
 	MetaName      string                 `protobuf:"bytes,5,opt,name=meta_name,json=metaName,proto3" json:"meta_name,omitempty"`
 	MetaValue     string                 `protobuf:"bytes,6,opt,name=meta_value,json=metaValue,proto3" json:"meta_value,omitempty"`
+	Steps         []*ChangeVersion_Step  `protobuf:"bytes,7,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1802,6 +1806,13 @@ func (x *ChangeVersion) GetMetaValue() string {
 		return x.MetaValue
 	}
 	return ""
+}
+
+func (x *ChangeVersion) GetSteps() []*ChangeVersion_Step {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
 }
 
 // Advances the clock of ExpiryRow, and removes expired versions and uploads from the next page of rows. The result's
@@ -4315,6 +4326,58 @@ func (x *AdoptVolume) GetCause() string {
 	return ""
 }
 
+type ChangeVersion_Step struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	VersionId     uint64                 `protobuf:"varint,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeVersion_Step) Reset() {
+	*x = ChangeVersion_Step{}
+	mi := &file_messages_commands_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeVersion_Step) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeVersion_Step) ProtoMessage() {}
+
+func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeVersion_Step.ProtoReflect.Descriptor instead.
+func (*ChangeVersion_Step) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{12, 0}
+}
+
+func (x *ChangeVersion_Step) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ChangeVersion_Step) GetVersionId() uint64 {
+	if x != nil {
+		return x.VersionId
+	}
+	return 0
+}
+
 var File_messages_commands_proto protoreflect.FileDescriptor
 
 const file_messages_commands_proto_rawDesc = "" +
@@ -4460,7 +4523,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12\x19\n" +
 	"\bset_keep\x18\x04 \x01(\bR\asetKeep\x12!\n" +
-	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\"\x99\x02\n" +
+	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\"\x99\x03\n" +
 	"\rChangeVersion\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -4469,13 +4532,19 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06action\x18\x04 \x01(\x0e2 .tiercel.v1.ChangeVersion.ActionR\x06action\x12\x1b\n" +
 	"\tmeta_name\x18\x05 \x01(\tR\bmetaName\x12\x1d\n" +
 	"\n" +
-	"meta_value\x18\x06 \x01(\tR\tmetaValue\"G\n" +
+	"meta_value\x18\x06 \x01(\tR\tmetaValue\x124\n" +
+	"\x05steps\x18\a \x03(\v2\x1e.tiercel.v1.ChangeVersion.StepR\x05steps\x1a9\n" +
+	"\x04Step\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x02 \x01(\x04R\tversionId\"V\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x01\x12\v\n" +
 	"\aRESTORE\x10\x02\x12\f\n" +
-	"\bSET_META\x10\x03\"'\n" +
+	"\bSET_META\x10\x03\x12\r\n" +
+	"\tROLL_BACK\x10\x04\"'\n" +
 	"\x06Expire\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\x04R\telapsedMs\"\x82\x01\n" +
@@ -4713,74 +4782,75 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_messages_commands_proto_goTypes = []any{
-	(ChangeVersion_Action)(0), // 0: tiercel.v1.ChangeVersion.Action
-	(*Command)(nil),           // 1: tiercel.v1.Command
-	(*Bootstrap)(nil),         // 2: tiercel.v1.Bootstrap
-	(*OpenSession)(nil),       // 3: tiercel.v1.OpenSession
-	(*Conditions)(nil),        // 4: tiercel.v1.Conditions
-	(*FileAttributes)(nil),    // 5: tiercel.v1.FileAttributes
-	(*PutFile)(nil),           // 6: tiercel.v1.PutFile
-	(*CommitUpload)(nil),      // 7: tiercel.v1.CommitUpload
-	(*DeleteFile)(nil),        // 8: tiercel.v1.DeleteFile
-	(*MoveFile)(nil),          // 9: tiercel.v1.MoveFile
-	(*ComposeFile)(nil),       // 10: tiercel.v1.ComposeFile
-	(*ComposePart)(nil),       // 11: tiercel.v1.ComposePart
-	(*SetVersioning)(nil),     // 12: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),     // 13: tiercel.v1.ChangeVersion
-	(*Expire)(nil),            // 14: tiercel.v1.Expire
-	(*StageExtents)(nil),      // 15: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),       // 16: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),      // 17: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),        // 18: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),        // 19: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),      // 20: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),    // 21: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),     // 22: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil), // 23: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),      // 24: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),      // 25: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),        // 26: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),      // 27: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),     // 28: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),   // 29: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),    // 30: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),         // 31: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),     // 32: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),       // 33: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),      // 34: tiercel.v1.RetireVolume
-	(*MoveExtents)(nil),       // 35: tiercel.v1.MoveExtents
-	(*ExtentMove)(nil),        // 36: tiercel.v1.ExtentMove
-	(*DropVolume)(nil),        // 37: tiercel.v1.DropVolume
-	(*CreateJob)(nil),         // 38: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),         // 39: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),    // 40: tiercel.v1.ChangeJobState
-	(*SetDraining)(nil),       // 41: tiercel.v1.SetDraining
-	(*SetSettings)(nil),       // 42: tiercel.v1.SetSettings
-	(*SetTier)(nil),           // 43: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),    // 44: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),        // 45: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),   // 46: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),          // 47: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),       // 48: tiercel.v1.RemoveQuota
-	(*RecoverCatalog)(nil),    // 49: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),         // 50: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),       // 51: tiercel.v1.AdoptVolume
-	nil,                       // 52: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeLink)(nil),        // 53: tiercel.v1.ChangeLink
-	(*TierRow)(nil),           // 54: tiercel.v1.TierRow
-	(*Settings)(nil),          // 55: tiercel.v1.Settings
-	(*LinkStamp)(nil),         // 56: tiercel.v1.LinkStamp
-	(*Extent)(nil),            // 57: tiercel.v1.Extent
-	(VersioningState)(0),      // 58: tiercel.v1.VersioningState
-	(*WorkerRow)(nil),         // 59: tiercel.v1.WorkerRow
-	(WorkerState)(0),          // 60: tiercel.v1.WorkerState
-	(*StormBrake)(nil),        // 61: tiercel.v1.StormBrake
-	(JobKind)(0),              // 62: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),     // 63: tiercel.v1.JobQuarantine
-	(JobState)(0),             // 64: tiercel.v1.JobState
-	(*LicenseRow)(nil),        // 65: tiercel.v1.LicenseRow
+	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
+	(*Command)(nil),            // 1: tiercel.v1.Command
+	(*Bootstrap)(nil),          // 2: tiercel.v1.Bootstrap
+	(*OpenSession)(nil),        // 3: tiercel.v1.OpenSession
+	(*Conditions)(nil),         // 4: tiercel.v1.Conditions
+	(*FileAttributes)(nil),     // 5: tiercel.v1.FileAttributes
+	(*PutFile)(nil),            // 6: tiercel.v1.PutFile
+	(*CommitUpload)(nil),       // 7: tiercel.v1.CommitUpload
+	(*DeleteFile)(nil),         // 8: tiercel.v1.DeleteFile
+	(*MoveFile)(nil),           // 9: tiercel.v1.MoveFile
+	(*ComposeFile)(nil),        // 10: tiercel.v1.ComposeFile
+	(*ComposePart)(nil),        // 11: tiercel.v1.ComposePart
+	(*SetVersioning)(nil),      // 12: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),      // 13: tiercel.v1.ChangeVersion
+	(*Expire)(nil),             // 14: tiercel.v1.Expire
+	(*StageExtents)(nil),       // 15: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),        // 16: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),       // 17: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),         // 18: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),         // 19: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),       // 20: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),     // 21: tiercel.v1.RegisterWorker
+	(*MasterStarted)(nil),      // 22: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),  // 23: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),       // 24: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),       // 25: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),         // 26: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),       // 27: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),      // 28: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),    // 29: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),     // 30: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),          // 31: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),      // 32: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),        // 33: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),       // 34: tiercel.v1.RetireVolume
+	(*MoveExtents)(nil),        // 35: tiercel.v1.MoveExtents
+	(*ExtentMove)(nil),         // 36: tiercel.v1.ExtentMove
+	(*DropVolume)(nil),         // 37: tiercel.v1.DropVolume
+	(*CreateJob)(nil),          // 38: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),          // 39: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),     // 40: tiercel.v1.ChangeJobState
+	(*SetDraining)(nil),        // 41: tiercel.v1.SetDraining
+	(*SetSettings)(nil),        // 42: tiercel.v1.SetSettings
+	(*SetTier)(nil),            // 43: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),     // 44: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),         // 45: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),    // 46: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),           // 47: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),        // 48: tiercel.v1.RemoveQuota
+	(*RecoverCatalog)(nil),     // 49: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),          // 50: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),        // 51: tiercel.v1.AdoptVolume
+	nil,                        // 52: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil), // 53: tiercel.v1.ChangeVersion.Step
+	(*ChangeLink)(nil),         // 54: tiercel.v1.ChangeLink
+	(*TierRow)(nil),            // 55: tiercel.v1.TierRow
+	(*Settings)(nil),           // 56: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 57: tiercel.v1.LinkStamp
+	(*Extent)(nil),             // 58: tiercel.v1.Extent
+	(VersioningState)(0),       // 59: tiercel.v1.VersioningState
+	(*WorkerRow)(nil),          // 60: tiercel.v1.WorkerRow
+	(WorkerState)(0),           // 61: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 62: tiercel.v1.StormBrake
+	(JobKind)(0),               // 63: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 64: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 65: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 66: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -4827,44 +4897,45 @@ var file_messages_commands_proto_depIdxs = []int32{
 	12, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
 	13, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
 	14, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	53, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	54, // 45: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	55, // 46: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	54, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	55, // 45: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	56, // 46: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
 	45, // 47: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
 	52, // 48: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
 	4,  // 49: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	56, // 50: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	57, // 50: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
 	5,  // 51: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	57, // 52: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	58, // 52: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
 	5,  // 53: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,  // 54: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
 	5,  // 55: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
 	11, // 56: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	58, // 57: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	59, // 57: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
 	0,  // 58: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	57, // 59: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	19, // 60: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	59, // 61: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	60, // 62: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	60, // 63: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	61, // 64: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	31, // 65: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	31, // 66: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	36, // 67: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	57, // 68: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	57, // 69: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	62, // 70: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	63, // 71: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	64, // 72: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	55, // 73: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	54, // 74: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	65, // 75: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	31, // 76: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	77, // [77:77] is the sub-list for method output_type
-	77, // [77:77] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	53, // 59: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	58, // 60: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	19, // 61: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	60, // 62: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	61, // 63: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	61, // 64: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	62, // 65: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	31, // 66: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	31, // 67: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	36, // 68: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	58, // 69: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	58, // 70: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	63, // 71: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	64, // 72: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	65, // 73: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	56, // 74: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	55, // 75: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	66, // 76: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	31, // 77: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	78, // [78:78] is the sub-list for method output_type
+	78, // [78:78] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -4928,7 +4999,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   52,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1275,7 +1275,7 @@ func (x *VersioningRow) GetCompleteStamp() uint64 {
 	return 0
 }
 
-// expired row: h/<tenant>. Where the history of a tenant has gaps because versions have expired.
+// expired row: h/<tenant>. Where the history of a tenant has gaps because versions have expired or were deleted.
 type ExpiredRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Gaps          []*ExpiredRow_Gap      `protobuf:"bytes,1,rep,name=gaps,proto3" json:"gaps,omitempty"` // by prefix; none begins with another
@@ -3204,8 +3204,9 @@ func (x *LinkStamp_Seen) GetTimeUs() uint64 {
 
 type ExpiredRow_Gap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                               // of the paths
-	BeforeStamp   uint64                 `protobuf:"varint,2,opt,name=before_stamp,json=beforeStamp,proto3" json:"before_stamp,omitempty"` // versions that were current before it may be missing
+	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // of the paths
+	FromStamp     uint64                 `protobuf:"varint,3,opt,name=from_stamp,json=fromStamp,proto3" json:"from_stamp,omitempty"`
+	BeforeStamp   uint64                 `protobuf:"varint,2,opt,name=before_stamp,json=beforeStamp,proto3" json:"before_stamp,omitempty"` // versions that were current in between may be missing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3245,6 +3246,13 @@ func (x *ExpiredRow_Gap) GetPrefix() []byte {
 		return x.Prefix
 	}
 	return nil
+}
+
+func (x *ExpiredRow_Gap) GetFromStamp() uint64 {
+	if x != nil {
+		return x.FromStamp
+	}
+	return 0
 }
 
 func (x *ExpiredRow_Gap) GetBeforeStamp() uint64 {
@@ -3371,12 +3379,14 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
 	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
-	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"~\n" +
+	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"\x9d\x01\n" +
 	"\n" +
 	"ExpiredRow\x12.\n" +
-	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x1a@\n" +
+	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x1a_\n" +
 	"\x03Gap\x12\x16\n" +
-	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12!\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1d\n" +
+	"\n" +
+	"from_stamp\x18\x03 \x01(\x04R\tfromStamp\x12!\n" +
 	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\x91\x01\n" +
 	"\tExpiryRow\x12\x1d\n" +
 	"\n" +

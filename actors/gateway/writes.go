@@ -177,11 +177,23 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		return
 	}
 	change := m.GetVersion()
-	o.lanes = []string{lane(change.GetTenant(), change.GetPath())}
+	paths := []string{change.GetPath()}
+	if change.GetAction() == messages.ChangeVersion_ROLL_BACK {
+		paths = nil
+		for _, step := range change.Steps {
+			paths = append(paths, step.GetPath())
+		}
+		slices.Sort(paths)
+	}
+	problems := []error{model.CheckTenant(change.GetTenant())}
+	for _, path := range slices.Compact(paths) {
+		o.lanes = append(o.lanes, lane(change.GetTenant(), path))
+		problems = append(problems, model.CheckStoredPath(path))
+	}
 	o.build = func(*op) *messages.Command {
 		return &messages.Command{Kind: &messages.Command_ChangeVersion{ChangeVersion: change}}
 	}
-	g.admitChecked(ctx, m.Header, o, checkName(change.GetTenant(), change.GetPath()))
+	g.admitChecked(ctx, m.Header, o, problems...)
 }
 
 // onEditLink changes a link. Stamps decide between changes of a path, so it waits for no other write.

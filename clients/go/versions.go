@@ -49,11 +49,10 @@ func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) it
 	}
 }
 
-// RestoreVersion makes an old version current again, as a new version, and returns that. No content is copied.
-func (c *Client) RestoreVersion(ctx context.Context, path string, version uint64) (api.VersionRef, error) {
-	return ask[api.VersionRef](ctx, c, order{
-		op: "roll back " + path, method: http.MethodPost, path: "/versions/restore", body: api.VersionRef{Path: path, Version: version},
-	})
+// Rollback makes old versions current again: all at one moment, or none. api.Rollback has the limits.
+func (c *Client) Rollback(ctx context.Context, steps []api.VersionRef) error {
+	_, err := ask[struct{}](ctx, c, order{op: "roll back", method: http.MethodPost, path: "/rollback", body: api.Rollback{Steps: steps}})
+	return err
 }
 
 // DeleteVersion removes a version or a delete marker for good; not_found if there is none. If it was the newest of its

@@ -25,20 +25,20 @@ func (c *Catalog) expiredOf(tenant string) *messages.ExpiredRow {
 	return row
 }
 
-// expiredBefore returns the stamp from which on no version of a path that begins with prefix has expired.
-func expiredBefore(row *messages.ExpiredRow, prefix string) (stamp uint64) {
+// expiredBefore returns the end of the newest gap that began at or before a stamp, among the paths with a prefix.
+func expiredBefore(row *messages.ExpiredRow, prefix string, at uint64) (stamp uint64) {
 	for _, g := range row.Gaps {
-		if strings.HasPrefix(prefix, string(g.Prefix)) || strings.HasPrefix(string(g.Prefix), prefix) {
+		if g.FromStamp <= at && (strings.HasPrefix(prefix, string(g.Prefix)) || strings.HasPrefix(string(g.Prefix), prefix)) {
 			stamp = max(stamp, g.BeforeStamp)
 		}
 	}
 	return stamp
 }
 
-// gapOf returns the gap that an expired version leaves. oldEnd keeps it from covering longer paths.
+// gapOf returns the gap that a removed version leaves. oldEnd keeps it from covering longer paths.
 func gapOf(path string, row *messages.FileRow) *gap {
 	path += oldEnd
-	return &gap{Prefix: []byte(path[:min(len(path), maxGapBytes)]), BeforeStamp: row.ReplacedStamp}
+	return &gap{Prefix: []byte(path[:min(len(path), maxGapBytes)]), FromStamp: row.StoredStamp, BeforeStamp: row.ReplacedStamp}
 }
 
 // addGaps records gaps of a tenant. If there are too many, it joins those that have the most in common.
@@ -51,7 +51,7 @@ func (c *Catalog) addGaps(tenant string, added []*gap) {
 		for _, g := range row.Gaps[1:] {
 			last := joined[len(joined)-1]
 			if start := last.Prefix[:min(len(last.Prefix), shared)]; bytes.HasPrefix(g.Prefix, start) {
-				last.Prefix, last.BeforeStamp = start, max(last.BeforeStamp, g.BeforeStamp)
+				last.Prefix, last.FromStamp, last.BeforeStamp = start, min(last.FromStamp, g.FromStamp), max(last.BeforeStamp, g.BeforeStamp)
 			} else {
 				joined = append(joined, g)
 			}

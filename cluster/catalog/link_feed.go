@@ -52,6 +52,12 @@ func (c *Catalog) pathsOf(cmd *messages.Command, file *messages.FileAttributes) 
 		return k.MoveFile.GetTenant(), []string{k.MoveFile.GetTo(), k.MoveFile.GetFrom()}
 	case *messages.Command_ChangeVersion:
 		tenant, path := k.ChangeVersion.GetTenant(), k.ChangeVersion.GetPath()
+		if k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK {
+			for _, step := range k.ChangeVersion.Steps {
+				paths = append(paths, step.GetPath())
+			}
+			return tenant, paths
+		}
 		row := c.Version(tenant, path, k.ChangeVersion.GetVersionId())
 		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE && row.VersionID() != c.Newest(tenant, path).VersionID() {
 			return "", nil // each cluster has a history of its own

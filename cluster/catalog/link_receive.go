@@ -34,7 +34,7 @@ func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.
 	return res
 }
 
-// extraManifest returns the id of the n-th further manifest that a log entry creates. n is below 2*link.MaxEntries.
+// extraManifest returns the id of the n-th further manifest that a log entry creates. n is below 4,096.
 func extraManifest(e entry, n int) uint64 { return 1<<63 | e.index<<12 | uint64(n) }
 
 // checkRoom refuses an incoming change that does not fit the quota, together with the file that it must keep.

@@ -89,6 +89,7 @@ func TestLink_ATargetRefusesEveryChangeOfItsClients(t *testing.T) {
 	for _, cmd := range []*messages.Command{
 		b.put("/m/new", 10), deleteFile("/m/f", nil), moveFile("/m/f", "/out", false), moveFile("/parts/p", "/m/in", false),
 		compose(file("/m/whole", 10), part), changeVersion(messages.ChangeVersion_DELETE, "/m/f", 0),
+		rollBack(&messages.ChangeVersion_Step{Path: "/m/f"}),
 	} {
 		assert.Contains(t, b.refuses(model.CodeConflict, cmd).Message, "target of the link dr")
 	}

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"math"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 		expired := c.expiredOf(m.Tenant)
 		for _, rule := range c.Rules(m.Tenant, cmp.Or(m.Prefix, "/")) {
 			rule = proto.CloneOf(rule)
-			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix))
+			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
 			reply.Rules = append(reply.Rules, rule)
 		}
 	case m.Of == messages.List_FILES && m.DirectoryFile == "":
@@ -54,7 +55,7 @@ func (c *Catalog) moment(m *messages.List) (uint64, error) {
 			"%s keeps no old versions, so it cannot be read as of one moment; switch them on with: tiercel versioning enable DIR", prefix)
 	}
 	stamp := stampAt(c.tenants[tenant].row.VersionClock, m.AtUnixUs)
-	complete := expiredBefore(c.expiredOf(tenant), paths)
+	complete := expiredBefore(c.expiredOf(tenant), paths, stamp)
 	for _, rule := range c.Rules(tenant, paths) {
 		if complete = max(complete, rule.CompleteStamp); !enabled(rule) {
 			return 0, model.Errorf(model.CodeConflict, "list",
@@ -62,8 +63,8 @@ func (c *Catalog) moment(m *messages.List) (uint64, error) {
 		}
 	}
 	if stamp < complete {
-		return 0, model.Errorf(model.CodeConflict, "list", "%s has all versions only since %s; ask for that moment or a later one",
-			prefix, messages.StampTime(complete).Format(time.RFC3339Nano))
+		return 0, model.Errorf(model.CodeConflict, "list", "%s has all versions only since %s: some of the moment asked for were not kept, have expired or were deleted; "+
+			"ask for a later moment, or for single versions", prefix, messages.StampTime(complete).Format(time.RFC3339Nano))
 	}
 	return stamp, nil
 }

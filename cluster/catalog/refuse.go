@@ -36,7 +36,7 @@ var refusals = map[reason]refusal{
 	"no_file":                     {model.CodeNotFound, "there is no file at this path"},
 	"no_version":                  {model.CodeNotFound, "this file has no such version; it may have expired"},
 	"delete_marker":               {model.CodeNotFound, "version {delete_marker} is a delete marker and has no content"},
-	"restore_suspended":           {model.CodeConflict, "versioning is suspended here, so the present file would be lost; enable versioning first"},
+	"restore_suspended":           {model.CodeConflict, "versioning is not enabled here, so the present file would be lost; enable versioning first"},
 	"bad_prefix":                  {model.CodeInvalidArgument, "versioning is set for a directory, such as /models/, outside of /.s3/"},
 	"rules_full":                  {model.CodeConflict, "the tenant has {rules} versioning rules, which is the limit; remove one first"},
 	"has_versions":                {model.CodeConflict, "{prefix} still has old versions; suspend versioning, and let them expire or delete them first"},

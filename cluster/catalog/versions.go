@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -163,10 +164,10 @@ func (c *Catalog) share(row *messages.FileRow, manifest uint64) {
 }
 
 // copyOf returns a new version with the content and attributes of a row.
-func (c *Catalog) copyOf(e entry, row *messages.FileRow) *messages.FileRow {
+func (c *Catalog) copyOf(e entry, row *messages.FileRow, manifest uint64) *messages.FileRow {
 	row = proto.CloneOf(row)
 	renew(row, e.index)
-	c.share(row, e.index)
+	c.share(row, manifest)
 	return row
 }
 
@@ -177,7 +178,7 @@ func (c *Catalog) moveVersioned(e entry, move *messages.MoveFile, source, target
 	if refused := c.checkQuota(tenant, more); refused != nil {
 		return refused
 	}
-	res := c.addVersion(e, tenant, move.To, target, c.copyOf(e, source))
+	res := c.addVersion(e, tenant, move.To, target, c.copyOf(e, source, e.index))
 	if c.ruleFor(tenant, move.From) != nil {
 		c.markDeleted(e, tenant, move.From, source)
 	} else {
@@ -190,6 +191,9 @@ func (c *Catalog) moveVersioned(e entry, move *messages.MoveFile, source, target
 // changeVersion deletes, restores or labels one version of a file.
 func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messages.CommandResult {
 	tenant, path := change.GetTenant(), change.GetPath()
+	if change.GetAction() == messages.ChangeVersion_ROLL_BACK {
+		return c.rollBack(e, tenant, change.Steps)
+	}
 	if refused := c.checkName(tenant, path); refused != nil {
 		return refused
 	}
@@ -201,7 +205,7 @@ func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messag
 	case row.DeleteMarker:
 		return refuse("delete_marker", model.DetailDeleteMarker, MarkerName(row))
 	case change.Action == messages.ChangeVersion_RESTORE:
-		return c.restoreVersion(e, tenant, path, row)
+		return c.rollBack(e, tenant, []*messages.ChangeVersion_Step{{Path: path, VersionId: row.VersionID()}})
 	case change.Action == messages.ChangeVersion_SET_META:
 		return c.setMeta(change, row)
 	}
@@ -212,6 +216,11 @@ func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messag
 // it becomes the current file. It keeps its id and gets a new version number, so the numbers of a path never fall.
 func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.FileRow) *messages.CommandResult {
 	c.noteRemoval(e, tenant)
+	if c.ruleFor(tenant, path) != nil && !row.DeleteMarker {
+		missing := gapOf(path, row)
+		missing.BeforeStamp = cmp.Or(row.ReplacedStamp, c.nextStamp(e, tenant))
+		c.addGaps(tenant, []*gap{missing})
+	}
 	c.noteEdit(e, tenant)
 	c.dropRow(tenant, path, row)
 	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
@@ -222,23 +231,53 @@ func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.File
 	return &messages.CommandResult{Version: e.index, Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker}
 }
 
-// restoreVersion stores the content of an old version as a new one. Restoring the current version changes nothing.
-func (c *Catalog) restoreVersion(e entry, tenant, path string, row *messages.FileRow) *messages.CommandResult {
-	if !row.Old() {
-		return fileResult(row, row)
-	}
-	current := c.fileAt(fileKey(tenant, path))
-	if current != nil && c.displaced(tenant, path, current) == current {
-		return refuse("restore_suspended")
-	}
-	if refused := c.checkQuota(tenant, quota.Charged(row)-c.freedBy(tenant, path, current)); refused != nil {
+// rollBack restores old versions as new ones, and deletes files. It does all steps or none, and returns the result of
+// the last. Restoring the current version changes nothing, nor does deleting a missing file.
+func (c *Catalog) rollBack(e entry, tenant string, steps []*messages.ChangeVersion_Step) *messages.CommandResult {
+	if refused := c.checkRollBack(tenant, steps); refused != nil {
 		return refused
 	}
-	from := row.VersionID()
-	row = c.copyOf(e, row)
-	row.RestoredFrom = from
-	row.ModifiedUnixMs = e.cmd.ProposedUnixMs // tools that compare times must see a change
-	return c.addVersion(e, tenant, path, current, row)
+	res := &messages.CommandResult{Version: e.index}
+	for i, step := range steps {
+		switch row, current := c.Version(tenant, step.Path, step.VersionId), c.Version(tenant, step.Path, 0); {
+		case row == nil:
+		case step.VersionId == 0:
+			res = c.markDeleted(e, tenant, step.Path, current)
+		case !row.Old():
+			res = fileResult(row, row)
+		default:
+			restored := c.copyOf(e, row, extraManifest(e, i))
+			restored.RestoredFrom = row.VersionID()
+			restored.ModifiedUnixMs = e.cmd.ProposedUnixMs // tools that compare times must see a change
+			res = c.addVersion(e, tenant, step.Path, current, restored)
+		}
+	}
+	return res
+}
+
+// checkRollBack refuses steps that would lose a current file, name no version, or together exceed the quota.
+func (c *Catalog) checkRollBack(tenant string, steps []*messages.ChangeVersion_Step) *messages.CommandResult {
+	if len(steps) > model.MaxRollbackSteps {
+		return refuse("too_large", "field", "steps", "limit", strconv.Itoa(model.MaxRollbackSteps))
+	}
+	more, seen := int64(0), make(map[string]bool, len(steps))
+	for _, step := range steps {
+		path := step.GetPath()
+		if c.checkName(tenant, path) != nil || seen[path] {
+			return refuse("bad_field", "field", "steps")
+		}
+		seen[path] = true
+		switch row, current := c.Version(tenant, path, step.VersionId), c.Version(tenant, path, 0); {
+		case step.VersionId != 0 && (row == nil || row.DeleteMarker):
+			return refuse("no_version")
+		case step.VersionId != 0 && !row.Old():
+		case current != nil && c.displaced(tenant, path, current) == current:
+			return refuse("restore_suspended")
+		case step.VersionId != 0:
+			more += quota.Charged(row) - c.freedBy(tenant, path, current)
+		}
+	}
+	return c.checkQuota(tenant, more)
 }
 
 // setMeta changes a hidden entry of a version's metadata, such as its S3 tags. Version and time stay.

@@ -198,3 +198,46 @@ func TestMoment_IsRefusedOnlyWhereVersionsAreMissing(t *testing.T) {
 	assert.Equal(t, []string{"/m/quiet/a=2"}, r.at("/m/quiet/", then))
 	assert.Equal(t, []string{"/m/x=1"}, r.listed(&messages.List{Prefix: "/m/x", OnePath: true, Of: messages.List_MOMENT, AtUnixUs: then}))
 }
+
+func rollBack(steps ...*messages.ChangeVersion_Step) *messages.Command {
+	cmd := changeVersion(messages.ChangeVersion_ROLL_BACK, "", 0)
+	cmd.GetChangeVersion().Steps = steps
+	return cmd
+}
+
+func TestRollBack_ChangesAllFilesAtOneMomentOrNone(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(versioning("/m/", enabled))
+	var steps []*messages.ChangeVersion_Step
+	for _, path := range []string{"/m/a", "/m/b"} {
+		steps = append(steps, &messages.ChangeVersion_Step{Path: path, VersionId: r.mustDo(r.put(path, bodies(10)...)).Version})
+		r.mustDo(r.put(path, 0))
+	}
+	r.mustDo(r.put("/m/new", 0))
+	r.mustDo(r.put("/plain", 0))
+	steps = append(steps, &messages.ChangeVersion_Step{Path: "/m/new"})
+	r.limit(399)
+	r.refuses(model.CodeQuotaExceeded, rollBack(steps...))
+	r.limit(400)
+	r.refuses(model.CodeNotFound, rollBack(steps[0], &messages.ChangeVersion_Step{Path: "/m/b", VersionId: 1}))
+	r.refuses(model.CodeConflict, rollBack(steps[0], &messages.ChangeVersion_Step{Path: "/plain"}))
+	r.refuses(model.CodeInvalidArgument, rollBack(steps[0], steps[0]))
+	r.mustDo(rollBack(steps...))
+	first := messages.StampTime(r.c.Version("default", "/m/a", 0).StoredStamp).UnixMicro()
+	assert.Equal(t, []string{"/m/a=100", "/m/b=100"}, r.at("/m/", first))
+}
+
+func TestMoment_IsRefusedIfOneOfItsVersionsWasDeleted(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(versioning("/", enabled))
+	r.mustDo(dated(1000, r.put("/a", 1)))
+	second := r.mustDo(dated(2000, r.put("/a", 2))).Version
+	third := r.mustDo(dated(3000, r.put("/a", 3))).Version
+	r.mustDo(dated(4000, changeVersion(messages.ChangeVersion_DELETE, "/a", second)))
+	assert.Equal(t, []string{"/a=1"}, r.at("/", 1_500_000))
+	assert.NotNil(t, r.moment("/", 2_500_000).Error)
+	assert.Equal(t, []string{"/a=3"}, r.at("/", 3_500_000))
+	r.mustDo(dated(5000, changeVersion(messages.ChangeVersion_DELETE, "/a", third)))
+	assert.NotNil(t, r.moment("/", 3_500_000).Error)
+	assert.Equal(t, []string{"/a=1"}, r.at("/", math.MaxInt64))
+}

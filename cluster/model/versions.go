@@ -11,6 +11,9 @@ const NullVersion = math.MaxUint64
 // MaxKeepSeconds limits how long a versioning rule keeps old versions, unless it keeps them for ever: 100 years.
 const MaxKeepSeconds = 100 * 365 * 24 * 3600
 
+// MaxRollbackSteps limits the files that one command rolls back.
+const MaxRollbackSteps = 1000
+
 // DetailDeleteMarker is set in a not_found error if the lookup met a delete marker. Its value is the marker's version
 // id, or "null".
 const DetailDeleteMarker = "delete_marker"

@@ -25,8 +25,9 @@ func (a *app) rollbackCommand() *command {
 since. It needs versioning ('tiercel versioning --help'). No content is copied, but each
 restored file counts again for the quota.
 
-The present state stays in the history, so a rollback can be rolled back. Files change one
-after the other; if the command is interrupted, repeat it with the same time.`,
+The present state stays in the history, so a rollback can be rolled back. Up to 1,000 files
+(fewer with long paths) change at one moment, or not at all. More change in several steps,
+in the order in which they were stored; after an interruption, repeat the command.`,
 		Example: `  tiercel rollback /models/llm --at 2026-12-24T18:00:00Z --dry-run
   tiercel rollback /models/llm/config.json --version 134`,
 		Args: wantArgs(1, 1, "one PATH"),
@@ -48,26 +49,30 @@ after the other; if the command is interrupted, repeat it with the same time.`,
 				return err
 			}
 			if dryRun {
-				return a.printRollback(steps, r.output)
+				return a.printRollback(steps, &r, "would change")
 			}
-			sum, err := transfer.Rollback(c.Context(), conn, steps, r.jobs)
-			if err != nil {
+			if done, err := transfer.Rollback(c.Context(), conn, steps); err != nil {
+				if done > 0 {
+					a.complain(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s", done, len(steps), to.At))
+				}
 				return err
 			}
-			return a.report(&r, "rolled back", false, sum)
+			return a.printRollback(steps, &r, "changed")
 		},
 	}
 	r.addTo(cmd.Flags())
 	aboutFiles(cmd.Flags())
-	r.addJobs(cmd.Flags())
 	past.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would change")
 	return cmd
 }
 
-func (a *app) printRollback(steps []api.VersionRef, output string) error {
-	if output == "json" {
+func (a *app) printRollback(steps []api.VersionRef, r *remote, outcome string) error {
+	if r.output == "json" {
 		return a.printJSON(map[string]any{"steps": append([]api.VersionRef{}, steps...)})
+	}
+	if r.quiet {
+		return nil
 	}
 	for _, step := range steps {
 		if step.Version == 0 {
@@ -76,7 +81,7 @@ func (a *app) printRollback(steps []api.VersionRef, output string) error {
 			fmt.Fprintf(a.stdout, "restore  %s to version %d\n", step.Path, step.Version)
 		}
 	}
-	_, err := fmt.Fprintf(a.stdout, "%s would change\n", counted(len(steps), "file"))
+	_, err := fmt.Fprintf(a.stdout, "%s %s\n", counted(len(steps), "file"), outcome)
 	return err
 }
 

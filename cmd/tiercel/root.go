@@ -50,17 +50,31 @@ what is not a failure, such as that something is tried again, stands before it a
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	root.SetFlagErrorFunc(explainFlag)
-	root.AddCommand(
-		a.serverCommand(), a.putCommand(), a.getCommand(), a.lsCommand(), a.rmCommand(),
-		a.relocateCommand(false), a.relocateCommand(true), a.statusCommand(), a.fsckCommand(), a.takeoverCommand(), a.versionCommand(), a.workersCommand(), a.masterCommand(), a.devCommand(), a.simCommand(),
-		a.versioningCommand(), a.rollbackCommand(), a.tokenCommand(), a.keyCommand(), a.certsCommand(), a.auditCommand(),
-		a.jobsCommand(), a.replicationCommand(), a.tierCommand(), a.quotaCommand(), a.configCommand(), a.explainCommand(), a.licenseCommand(),
-		a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.benchCommand(), a.linkCommand(),
-	)
-	root.AddCommand(a.startCommands()...)
+	a.addVerbs(root)
 	a.completeValues(root)
 	checkTopics(root)
 	return root
+}
+
+// addVerbs adds all verbs, in the groups that --help shows.
+func (a *app) addVerbs(root *command) {
+	group := func(title string, verbs ...*command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, verb := range verbs {
+			verb.GroupID = title
+		}
+		root.AddCommand(verbs...)
+	}
+	group("Run", a.serverCommand(), a.devCommand())
+	group("Work with files", a.putCommand(), a.getCommand(), a.lsCommand(), a.rmCommand(), a.relocateCommand(false),
+		a.relocateCommand(true), a.versioningCommand(), a.rollbackCommand())
+	group("Watch the cluster", a.statusCommand(), a.workersCommand(), a.masterCommand(), a.jobsCommand(),
+		a.replicationCommand(), a.explainCommand())
+	group("Change the cluster", append(a.startCommands(), a.configCommand(), a.tierCommand(), a.quotaCommand(),
+		a.linkCommand(), a.licenseCommand())...)
+	group("Control access", a.tokenCommand(), a.keyCommand(), a.certsCommand(), a.auditCommand())
+	group("Back up and recover", a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.takeoverCommand(), a.fsckCommand())
+	root.AddCommand(a.benchCommand(), a.simCommand(), a.versionCommand())
 }
 
 // explainFlag adds to pflag's complaint the flag that was probably meant.

@@ -104,11 +104,11 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 		return a.printJSON(list)
 	}
 	if len(list.Rules) == 0 {
-		_, err := fmt.Fprintln(a.stdout, "No directory keeps old versions. 'tiercel versioning enable PATH' switches them on.")
+		_, err := fmt.Fprintf(a.stdout, "No directory of the tenant %s keeps old versions; see 'tiercel versioning enable --help'.\n", list.Tenant)
 		return err
 	}
 	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "DIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE")
+	fmt.Fprintln(t, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE")
 	for _, rule := range list.Rules {
 		span := time.Duration(rule.KeepSeconds) * time.Second
 		keep := span.String()
@@ -117,7 +117,7 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 		} else if span%day == 0 {
 			keep = fmt.Sprintf("%dd", span/day)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", rule.Prefix, rule.State, keep, exactTime(rule.CompleteSince))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, keep, exactTime(rule.CompleteSince))
 	}
 	return t.Flush()
 }
@@ -185,7 +185,8 @@ func (a *app) removeVersionCommand() *command {
 		Use:   "rm PATH VERSION",
 		Short: "Delete one version of a file for good",
 		Long: `Deletes a version for good and frees its quota. If it was the newest, the version before it
-becomes current. So deleting the newest line "deleted" of 'tiercel versioning ls' brings the file back.`,
+becomes current. So deleting the newest line "deleted" of 'tiercel versioning ls' brings the file back.
+The directory can no longer be read as of a moment at which the deleted version was current.`,
 		Example: "  tiercel versioning rm /models/llm/config.json 134",
 		Args:    wantArgs(2, 2, "PATH and VERSION"),
 	}, func(c *command, conn *tiercel.Client, r *remote, args []string) error {

@@ -18,7 +18,8 @@ type VersioningRule struct {
 
 // VersioningRules are the rules of one tenant, by prefix.
 type VersioningRules struct {
-	Rules []VersioningRule `json:"rules"`
+	Tenant string           `json:"tenant"`
+	Rules  []VersioningRule `json:"rules"`
 }
 
 // VersioningChange creates, changes or removes the rule of a directory.
@@ -44,6 +45,12 @@ type VersionListing struct {
 	Prefixes   []string      `json:"prefixes"`
 	At         *Timestamp    `json:"at"`          // asks for the same state again; null if no moment was asked for
 	NextCursor string        `json:"next_cursor"` // empty at the end
+}
+
+// Rollback makes old versions current again, as new versions: all of them at one moment, or none. The version 0 deletes
+// its file.
+type Rollback struct {
+	Steps []VersionRef `json:"steps"` // at most 1,000, and 64 KiB as JSON
 }
 
 // VersionRef names one version of a file.

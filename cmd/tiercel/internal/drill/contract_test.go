@@ -51,7 +51,7 @@ var prepare = map[string]func(*contract) []string{
 		w.do("DELETE", "/files/models/renamed.bin", "") // of the time before
 		return w.file()
 	},
-	"listVersions": (*contract).oldVersion, "restoreVersion": (*contract).oldVersion,
+	"listVersions": (*contract).oldVersion, "rollBack": (*contract).oldVersion,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,
 	"cancelDrain": func(w *contract) []string {

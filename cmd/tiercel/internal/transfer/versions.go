@@ -1,7 +1,9 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"iter"
 	"maps"
 	"slices"
@@ -73,7 +75,7 @@ func Versions(ctx context.Context, c *tiercel.Client, path string, at api.Timest
 
 func nothingThen(verb, path string) error {
 	return model.Errorf(model.CodeNotFound, verb+" "+path,
-		"at that moment there was no file of this name, and none below it; 'tiercel versioning ls %s' shows the history", path)
+		"at that moment there was no file of this name, and none below it, in this tenant; 'tiercel versioning ls %s' shows the history", path)
 }
 
 // past fetches an old version of a file, or a directory as it was at one moment.
@@ -138,32 +140,29 @@ func PlanRollback(ctx context.Context, c *tiercel.Client, path string, to Past) 
 	for _, path := range slices.Sorted(maps.Keys(then)) {
 		steps = append(steps, api.VersionRef{Path: path, Version: then[path]})
 	}
+	// A file that was stored last, to say that the others are complete, is restored last.
+	slices.SortStableFunc(steps, func(a, b api.VersionRef) int { return cmp.Compare(a.Version, b.Version) })
 	return steps, nil
 }
 
-// Rollback carries out the steps of PlanRollback, file by file.
-func Rollback(ctx context.Context, c *tiercel.Client, steps []api.VersionRef, jobs int) (Summary, error) {
-	run, t := newTally(ctx)
-	defer t.stop(nil)
-	all := func(yield func(api.VersionRef, error) bool) {
-		for _, step := range steps {
-			if !yield(step, nil) {
-				return
+// maxRollbackBytes keeps the JSON of one request below the server's limit.
+const maxRollbackBytes = 60 << 10
+
+// Rollback carries out the steps of PlanRollback in order, with as few requests as possible. It returns how many steps
+// are known to be done.
+func Rollback(ctx context.Context, c *tiercel.Client, steps []api.VersionRef) (done int, err error) {
+	for done < len(steps) {
+		end := done
+		for size := 0; end < min(len(steps), done+model.MaxRollbackSteps); end++ {
+			text, _ := json.Marshal(steps[end]) // a string and a number
+			if size += len(text) + 1; size > maxRollbackBytes {
+				break
 			}
 		}
+		if err := c.Rollback(ctx, steps[done:end]); err != nil {
+			return done, err
+		}
+		done = end
 	}
-	err := forEach(run, jobs, all, func(step api.VersionRef) {
-		var err error
-		if step.Version == 0 {
-			err = c.Delete(run, step.Path)
-		} else {
-			_, err = c.RestoreVersion(run, step.Path, step.Version)
-		}
-		if err != nil {
-			t.fail(step.Path, err)
-			return
-		}
-		t.done(0)
-	})
-	return t.summary(ctx), err
+	return done, nil
 }
