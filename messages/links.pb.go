@@ -1320,8 +1320,9 @@ type LinkPage struct {
 	Site          *LinkSite              `protobuf:"bytes,2,opt,name=site,proto3" json:"site,omitempty"`
 	Names         []string               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
 	Entries       []*LinkEntry           `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
-	Next          string                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`     // empty: the end
-	Digest        []byte                 `protobuf:"bytes,6,opt,name=digest,proto3" json:"digest,omitempty"` // of FILES
+	Next          string                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`          // empty: the end
+	Digest        []byte                 `protobuf:"bytes,6,opt,name=digest,proto3" json:"digest,omitempty"`      // of FILES
+	Licensed      bool                   `protobuf:"varint,7,opt,name=licensed,proto3" json:"licensed,omitempty"` // of NAMES: the licence allows a new link
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1396,6 +1397,13 @@ func (x *LinkPage) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *LinkPage) GetLicensed() bool {
+	if x != nil {
+		return x.Licensed
+	}
+	return false
 }
 
 // ChangeLink is the command of the log for all that concerns a link, except writes with content.
@@ -2377,14 +2385,15 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x05QUEUE\x10\x02\x12\t\n" +
 	"\x05PATHS\x10\x03\x12\v\n" +
 	"\aCONTENT\x10\x04\x12\t\n" +
-	"\x05FILES\x10\x05\"\xd0\x01\n" +
+	"\x05FILES\x10\x05\"\xec\x01\n" +
 	"\bLinkPage\x12'\n" +
 	"\x04link\x18\x01 \x01(\v2\x13.tiercel.v1.LinkRowR\x04link\x12(\n" +
 	"\x04site\x18\x02 \x01(\v2\x14.tiercel.v1.LinkSiteR\x04site\x12\x14\n" +
 	"\x05names\x18\x03 \x03(\tR\x05names\x12/\n" +
 	"\aentries\x18\x04 \x03(\v2\x15.tiercel.v1.LinkEntryR\aentries\x12\x12\n" +
 	"\x04next\x18\x05 \x01(\tR\x04next\x12\x16\n" +
-	"\x06digest\x18\x06 \x01(\fR\x06digest\"\xa1\x03\n" +
+	"\x06digest\x18\x06 \x01(\fR\x06digest\x12\x1a\n" +
+	"\blicensed\x18\a \x01(\bR\blicensed\"\xa1\x03\n" +
 	"\n" +
 	"ChangeLink\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.tiercel.v1.LinkRefR\x03ref\x12-\n" +

@@ -21,6 +21,15 @@ func (s *Service) Plan(ctx context.Context, asked *messages.LinkRow) (*messages.
 	if err != nil {
 		return nil, err
 	}
+	others, err := s.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, other := range others {
+		if scope := other.Link.Scope; scope.Name == row.Scope.Name || link.Overlap(scope, row.Scope) {
+			return nil, conflict("the other cluster answers, but the link %s has this name or covers some of these files already", scope.Name)
+		}
+	}
 	return s.measure(ctx, row.Scope)
 }
 
@@ -55,6 +64,9 @@ func (s *Service) identify(ctx context.Context, row *messages.LinkRow) (string, 
 	cluster := answer.GetPage().GetSite().GetCluster()
 	if err == nil && cluster == "" {
 		err = errMalformed()
+	}
+	if isNew := row.Peer == ""; err == nil && isNew && !answer.Page.Licensed {
+		err = model.Errorf(model.CodeLicenseDenied, "link", "the other cluster needs the enterprise licence, too; see 'tiercel license show' there")
 	}
 	return cluster, err
 }
@@ -200,7 +212,7 @@ func (s *Service) Redial(ctx context.Context, name string, edit func(*messages.L
 // Switch begins to reverse a healthy one-way link, from either cluster. The source stops taking writes and sends what
 // is left; then the target becomes the source. Promote in either cluster ends a switch that cannot complete.
 func (s *Service) Switch(ctx context.Context, name string) (*messages.LinkStatus, error) {
-	status, err := s.Status(ctx, name)
+	status, err := s.freshStatus(ctx, name)
 	switch {
 	case err != nil || status.State == link.StateSwitching:
 		return status, err
@@ -216,6 +228,23 @@ func (s *Service) Switch(ctx context.Context, name string) (*messages.LinkStatus
 	}
 	// Nothing may fail from here on: a client that repeats the request would switch back.
 	status.Link.Terms.Role, status.State = role, link.StateSwitching
+	return status, nil
+}
+
+// freshStatus is Status after a contact that is newer than the call. The cluster that does not drive the link waits for
+// the next report.
+func (s *Service) freshStatus(ctx context.Context, name string) (*messages.LinkStatus, error) {
+	status, err := s.Status(ctx, name)
+	if err != nil || status.Link.Dial != nil || status.Error != "" {
+		return status, err
+	}
+	before, until := status.Link.Report.AtUnixMs, s.cfg.Env.Now().Add(link.ReportEvery+peerPatience)
+	for s.cfg.Env.Now().Before(until) && s.cfg.Env.Sleep(ctx, pollEvery) {
+		if status, err = s.Status(ctx, name); err != nil || status.Link.Report.AtUnixMs != before {
+			return status, err
+		}
+	}
+	status.State = link.StateDisconnected
 	return status, nil
 }
 

@@ -28,7 +28,7 @@ func (s *Service) Serve(ctx context.Context, call *messages.LinkCall) (*messages
 	}
 	answer, err := s.answer(ctx, call)
 	if page := answer.GetPage(); page != nil && page.Link == nil {
-		answer.Page = &messages.LinkPage{Site: page.Site} // without the names of other links
+		answer.Page = &messages.LinkPage{Site: page.Site, Licensed: page.Licensed} // without the names of other links
 	}
 	return answer, err
 }

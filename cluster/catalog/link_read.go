@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/license"
 	"tiercel/cluster/link"
 	"tiercel/messages"
 )
@@ -23,6 +24,7 @@ func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int
 	}
 	page := &messages.LinkPage{Site: site}
 	if q.GetOf() == messages.LinkQuery_NAMES {
+		page.Licensed = c.grant().Deny(license.CrossDC) == nil
 		for _, l := range c.links {
 			page.Names = append(page.Names, l.row.Scope.Name)
 		}

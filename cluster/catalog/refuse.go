@@ -45,7 +45,7 @@ var refusals = map[reason]refusal{
 	"link_overlaps":               {model.CodeConflict, "the link {link} covers some of these files already; a file can be in one link only"},
 	"links_full":                  {model.CodeConflict, "the cluster has {links} links, which is the limit; remove one first"},
 	"link_target":                 {model.CodeConflict, "this path is read-only here, because it is the target of the link {link}; write to the other cluster, or see 'tiercel link --help' for switch and promote"},
-	"link_switching":              {model.CodeUnavailable, "the link {link} is changing its direction; in a moment its new source takes writes"},
+	"link_switching":              {model.CodeUnavailable, "the link {link} is changing its direction; its new source takes writes when that has ended. If the other cluster is gone, run 'tiercel link promote {link}' here"},
 	"no_volume":                   {model.CodeNotFound, "there is no volume {volume}"},
 	"no_upload":                   {model.CodeNotFound, "this session has no upload {upload} for this tenant; begin again"},
 	"precondition":                {model.CodePreconditionFailed, "the file is at version {current_version} (0: there is none), which the condition excludes"},

@@ -71,12 +71,12 @@ func TestMoment_ShowsAMovedFileUnderExactlyOnePath(t *testing.T) {
 	assert.Equal(t, []string{"/b=1"}, r.at("/", 3_000_000), "half of a move is visible")
 }
 
-func TestMoment_DoesNotShowAnEarlierVersionInPlaceOfADeletedOne(t *testing.T) {
+func TestMoment_DoesNotShowAnEarlierVersionInPlaceOfADeletedMarker(t *testing.T) {
 	r := versionedRig(t)
 	r.mustDo(dated(1000, r.put("/a", 1)))
-	second := r.mustDo(dated(2000, r.put("/a", 2))).Version
+	marker := r.mustDo(dated(2000, deleteFile("/a", nil))).Version
 	r.mustDo(dated(3000, r.put("/a", 3)))
-	r.mustDo(changeVersion(messages.ChangeVersion_DELETE, "/a", second))
+	r.mustDo(changeVersion(messages.ChangeVersion_DELETE, "/a", marker))
 	assert.Empty(t, r.at("/", 2_000_000))
 }
 

@@ -39,14 +39,21 @@ func TestStatus_SaysInSyncOnlyWhenNothingCanBeMissing(t *testing.T) {
 		state      string
 		lag, until int64
 	}{
-		"all is sent":             {func(row, site) {}, StateInSync, 0, 100_000},
-		"a change waits":          {func(_ row, s site) { s.Queues[0].Files, s.SentUntilUnixMs = 1, 98_000 }, StateSyncing, 2000, 98_000},
-		"a file is held":          {func(_ row, s site) { s.Queues[4].Files, s.SentUntilUnixMs = 1, 98_000 }, StateHeld, 2000, 98_000},
-		"the first walk runs":     {func(r row, _ site) { r.Report.Walk.EndedUnixMs = 0 }, StateCopying, 7000, 0},
-		"its files are not sent":  {func(_ row, s site) { s.Queues[3].Files, s.SentUntilUnixMs = 1, 0 }, StateCopying, 7000, 0},
-		"the peer was recovered":  {func(r row, _ site) { r.Report.Peer.Generation++ }, StateCopying, 7000, 0},
-		"it has a new master":     {func(r row, _ site) { r.Report.Peer.Origin++ }, StateComparing, 0, 100_000},
-		"a target hears nothing":  {func(r row, _ site) { r.Terms.Role.Source, r.Report.AtUnixMs = "b", 40_000 }, StateDisconnected, 60_000, 9e9},
+		"all is sent":            {func(row, site) {}, StateInSync, 0, 100_000},
+		"a change waits":         {func(_ row, s site) { s.Queues[0].Files, s.SentUntilUnixMs = 1, 98_000 }, StateSyncing, 2000, 98_000},
+		"a file is held":         {func(_ row, s site) { s.Queues[4].Files, s.SentUntilUnixMs = 1, 98_000 }, StateHeld, 2000, 98_000},
+		"the first walk runs":    {func(r row, _ site) { r.Report.Walk.EndedUnixMs = 0 }, StateCopying, 7000, 0},
+		"its files are not sent": {func(_ row, s site) { s.Queues[3].Files, s.SentUntilUnixMs = 1, 0 }, StateCopying, 7000, 0},
+		"the peer was recovered": {func(r row, _ site) { r.Report.Peer.Generation++ }, StateCopying, 7000, 0},
+		"it has a new master":    {func(r row, _ site) { r.Report.Peer.Origin++ }, StateComparing, 0, 100_000},
+		"a target hears nothing": {func(r row, _ site) { r.Terms.Role.Source, r.Report.AtUnixMs = "b", 40_000 }, StateDisconnected, 60_000, 9e9},
+		"the old source still owes a file": {func(r row, _ site) {
+			r.Report.Peer.Queues[1].Files, r.Report.Peer.NowUnixMs, r.Report.Peer.SentUntilUnixMs = 1, 100_000, 70_000
+		}, StateSyncing, 30_000, 70_000},
+		"it has not been heard since the promotion": {func(r row, _ site) {
+			r.Terms.Role = &messages.LinkRole{Epoch: 4, Source: "a", Promoted: true}
+			r.Report.AtUnixMs, r.Report.Peer.NowUnixMs, r.Report.Peer.SentUntilUnixMs = 70_000, 70_000, 70_000
+		}, StateDisconnected, 30_000, 70_000},
 		"there was no report yet": {func(r row, _ site) { r.Report.Peer, r.Report.Walk = nil, nil }, StateCopying, 0, 0},
 	} {
 		r, s := healthy()

@@ -71,12 +71,20 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 		incoming += age
 	}
 	lag := max(outgoing, incoming)
-	switch s.CompleteUntilUnixMs = min(own.SentUntilUnixMs, peer.GetSentUntilUnixMs()); {
+	s.CompleteUntilUnixMs = min(own.SentUntilUnixMs, peer.GetSentUntilUnixMs())
+	// The direction from a target counts only while that may have changes from the time when it was the source.
+	role := row.Terms.Role
+	settled := !role.Promoted || walk.GetEpoch() == role.Epoch && walk.GetEndedUnixMs() != 0
+	switch {
 	case row.Scope.TwoWay:
-	case row.Terms.Role.Source == own.Cluster:
-		s.Role, s.CompleteUntilUnixMs, lag = RoleSource, own.SentUntilUnixMs, outgoing
+	case role.Source == own.Cluster:
+		if s.Role = RoleSource; settled && Backlog(peer).Files == 0 {
+			s.CompleteUntilUnixMs, lag = own.SentUntilUnixMs, outgoing
+		}
 	default:
-		s.Role, s.CompleteUntilUnixMs, lag = RoleTarget, peer.GetSentUntilUnixMs(), incoming
+		if s.Role = RoleTarget; Backlog(own).Files == 0 {
+			s.CompleteUntilUnixMs, lag = peer.GetSentUntilUnixMs(), incoming
+		}
 	}
 	if !sameGenerations(walk, own, peer) || walk.First && walk.EndedUnixMs == 0 {
 		s.CompleteUntilUnixMs = 0

@@ -61,6 +61,8 @@ func describeLink(l api.Link) string {
 	line(true, "state", l.State)
 	line(l.Error != nil, "error", text(l.Error))
 	line(true, "this cluster", describeRole(l))
+	line(l.Error != nil && (l.Switching || l.Role == "target"), "to take writes",
+		"if the other cluster is lost, run 'tiercel link promote "+l.Name+"' here")
 	line(true, "other cluster", l.Peer+", "+cmp.Or(strings.Join(l.Endpoints, ", "), "which connects to this one"))
 	line(l.TokenName != "", "token name", l.TokenName)
 	line(true, "directories", strings.Join(l.Prefixes, " ")+" of the tenant "+l.Tenant)
@@ -68,7 +70,7 @@ func describeLink(l api.Link) string {
 	line(true, "lag", tenths(l.LagSeconds).String())
 	line(true, "complete until", cmp.Or(text(l.CompleteUntil), "not yet: a copy is under way"))
 	line(l.CompleteUntil == nil && l.Copy.TotalBytes > 0, "copied", copied)
-	line(true, "backlog", describeAmount(l.Backlog))
+	line(l.CompleteUntil != nil || l.Backlog.Files > 0, "backlog", describeAmount(l.Backlog))
 	line(l.Held > 0, "held", counted(int(l.Held), "file")+files)
 	line(l.Conflicts > 0, "conflicts", counted(int(l.Conflicts), "file")+files)
 	line(l.Promoted, "promoted", describePromotion(l))
@@ -124,7 +126,8 @@ func (a *app) linkFilesCommand() *command {
 		Short: "List the files that are held or lost a conflict",
 		Long: `Lists the files of this cluster that need attention; the other cluster has its own list.
 A held file cannot be sent, and is tried again by itself. A conflict is a version that lost
-against a change in the other cluster: copy it back if you want it, then delete it.`,
+against a change in the other cluster: copy it back if you want it, then delete it. The
+paths are those of the link's tenant: with an admin's token, give get and rm --tenant.`,
 		Example: "  tiercel link files west\n  tiercel link files west --state conflict",
 	}, func(ctx context.Context, r *linkRun) error {
 		files := []api.LinkFile{}

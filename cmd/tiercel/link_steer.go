@@ -31,13 +31,17 @@ func (a *app) compareLinkCommand() *command {
 	return a.linkVerb(&command{
 		Use:   "compare LINK",
 		Short: "Check that both clusters have the same files",
-		Long: `Compares all linked paths in the catalogs of both clusters, and waits for the result. Changes
-that are on their way do not count. The link repairs the differences, except that it leaves
+		Long: `Compares all linked paths in the catalogs of both clusters, and waits for the result and for
+all earlier changes to arrive. The link repairs the differences, except that it leaves
 files alone that only the target has. The exit status is 1 if there were differences, or if
 files are held. It reads no content; 'tiercel scrub' does that in each cluster.`,
 		Example: "  tiercel link compare west",
 	}, func(ctx context.Context, r *linkRun) error {
-		l, err := r.await(ctx, "compare", func(l api.Link) bool { return !l.Comparing && l.Comparison != nil })
+		began := time.Now()
+		l, err := r.await(ctx, "compare", func(l api.Link) bool {
+			arrived := l.Backlog.Files == 0 || l.CompleteUntil != nil && l.LagSeconds < time.Since(began).Seconds()
+			return !l.Comparing && l.Comparison != nil && (arrived || l.Held > 0 || l.Comparison.Differences > 0)
+		})
 		if err != nil {
 			return err
 		}
@@ -85,6 +89,9 @@ it had not sent. If both clusters run, use 'tiercel link switch'.`,
 		description := "this cluster is the " + describeRole(l)
 		if l.Promoted {
 			description += "\nit was promoted " + describePromotion(l)
+		}
+		if l.Backlog.Files > 0 {
+			description += "\nnot delivered at the last contact: " + describeAmount(l.Backlog)
 		}
 		return r.result(l, description, err)
 	})
