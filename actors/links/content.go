@@ -20,7 +20,7 @@ const maxPieces = 500
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // read returns the pieces with their content from this cluster's files, or with their error. It reads those whose Reuse
-// is as given, and passes the others on.
+// is as given, and passes the others on. It refuses the call if any piece is outside of the link.
 func (s *Service) read(ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece, reuse bool) ([]*messages.LinkPiece, error) {
 	query, at := &messages.LinkQuery{Of: messages.LinkQuery_CONTENT}, []int(nil)
 	for i, p := range pieces {
@@ -31,6 +31,11 @@ func (s *Service) read(ctx context.Context, ref *messages.LinkRef, pieces []*mes
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, query, false) // also refuses a link that is not there
 	if err != nil {
 		return nil, err
+	}
+	for i, p := range pieces {
+		if !link.Covers(page.Link.Scope, ref.Tenant, p.Entry.Path) {
+			return nil, invalid("piece %d of the call is outside of the link", i)
+		}
 	}
 	r := reading{Service: s, ref: ref, room: model.MaxExtentBytes, failed: map[uint64]error{}}
 	pieces = slices.Clone(pieces)

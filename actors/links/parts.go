@@ -53,9 +53,17 @@ func (s *Service) storedParts(ctx context.Context, u upload) (chain, others []*m
 	return chain, others, end, err
 }
 
+// checkLinked returns an error unless the link exists and covers the path. The catalog cannot check that when parts are
+// written or removed: to it they are ordinary files.
+func (s *Service) checkLinked(ctx context.Context, ref *messages.LinkRef, file string) error {
+	query := &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{file}}
+	_, err := s.cfg.Cluster.ReadLink(ctx, ref, query, false)
+	return err
+}
+
 // begin opens the upload of a file, or finds it again, and returns the offset at which it continues.
 func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) (uint64, error) {
-	if _, err := s.cfg.Cluster.ReadLink(ctx, ref, &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{entry.Path}}, false); err != nil {
+	if err := s.checkLinked(ctx, ref, entry.Path); err != nil {
 		return 0, err
 	}
 	u := newUpload(ref, entry)
@@ -76,6 +84,9 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 
 // finish makes the file of its parts, without copying them.
 func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) error {
+	if err := s.checkLinked(ctx, ref, entry.Path); err != nil {
+		return err
+	}
 	u := newUpload(ref, entry)
 	chain, _, end, err := s.storedParts(ctx, u)
 	if err != nil {
