@@ -106,3 +106,22 @@ func TestConflictPath_OfALongPathIsValidAndUnique(t *testing.T) {
 		assert.NotEqual(t, ConflictPath(name, long+"a", 1), ConflictPath(name, long+"b", 1))
 	}
 }
+
+func TestOverlap_IsFoundInEitherOrder(t *testing.T) {
+	outer, inner := &messages.LinkScope{Prefixes: []string{"/a/"}}, &messages.LinkScope{Prefixes: []string{"/a/b/"}}
+	assert.True(t, Overlap(outer, inner))
+	assert.True(t, Overlap(inner, outer))
+}
+
+func TestWritable_EndsWhenASwitchBegins(t *testing.T) {
+	r, _ := healthy()
+	assert.True(t, Writable(r))
+	r.Terms.Role.Switching = true
+	assert.False(t, Writable(r), "the source must stop taking writes")
+}
+
+func TestNextWalk_BeginsWhenAnOperatorAsksForAComparison(t *testing.T) {
+	r, s := healthy()
+	r.Terms.Settings.Compares++
+	assert.NotNil(t, NextWalk(r.Report.Walk, r.Terms, s, r.Report.Peer))
+}
