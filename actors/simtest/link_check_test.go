@@ -98,6 +98,12 @@ func (s *site) checkStamp(e *edit, stamp *messages.LinkStamp) {
 	}
 }
 
+// originalPath returns the linked path of a file, which may be kept as a conflict.
+func originalPath(path string) string {
+	path, _, _ = strings.Cut(path[strings.Index(path, linkedDir):], "~")
+	return path
+}
+
 // contents reads the files below a directory, checks their bytes, and returns their edits in the order of their paths.
 func (s *site) contents(dir string) (edits []*edit, tiers []uint32) {
 	s.must(func(n *siteNode) error {
@@ -111,8 +117,7 @@ func (s *site) contents(dir string) (edits []*edit, tiers []uint32) {
 			if err != nil {
 				return err
 			}
-			path, _, _ := strings.Cut(f.Path[strings.Index(f.Path, linkedDir):], "~")
-			e := s.both.editOf(path, found.Row)
+			e := s.both.editOf(originalPath(f.Path), found.Row)
 			if body, err := io.ReadAll(content); err != nil || e != nil && !bytes.Equal(body, e.body) {
 				s.violate("%s in %s does not have the bytes of %v: %v", f.Path, s.name, e, err)
 			}
@@ -153,7 +158,7 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 		conflicts = append(conflicts, kept...)
 		s.checkAgreement()
 	}
-	w.checkKept(slices.Concat(files, conflicts))
+	w.checkKept(slices.Concat(files, conflicts, w.keptOnce))
 	w.inSync()
 	return files, conflicts
 }

@@ -15,6 +15,7 @@ import (
 	"tiercel/actors/recovery"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -50,6 +51,7 @@ type twoSites struct {
 
 	restoredAt time.Duration // when a site last went back to an older state
 	rolledBack bool          // it kept its generation, and the link has not been in sync since
+	keptOnce   []*edit       // the conflicts that it had then
 }
 
 // site is one of the two clusters.
@@ -251,6 +253,15 @@ func (s *site) backUp() siteBackup {
 // Otherwise nothing tells it that it has forgotten something.
 func (s *site) restore(backup siteBackup, recovered bool) {
 	w := s.both
+	for _, h := range s.hosts { // a restore also takes the conflicts that the site has kept since the backup
+		if h.catalog == nil {
+			continue
+		}
+		kept, _, _ := h.catalog.List(clientTenant, link.ConflictsDir(linkName), "", "", model.MaxListLimit)
+		for _, f := range kept {
+			w.keptOnce = append(w.keptOnce, w.editOf(originalPath(f.Path), f.Row))
+		}
+	}
 	for i, h := range s.hosts {
 		h.turnOff(false)
 		h.restoreDisk(backup.disks[i])
