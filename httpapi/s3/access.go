@@ -40,6 +40,9 @@ func (f *files) caller(ctx context.Context, needs model.Role) (*caller, error) {
 	if r.caller == nil {
 		c, err := f.identify(accessKey(ctx), r.query(tenantParameter))
 		if err == nil {
+			err = r.takeQueryAttributes()
+		}
+		if err == nil {
 			r.granted, err = c.authorize(r)
 		}
 		if err == nil {

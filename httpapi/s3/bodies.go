@@ -2,7 +2,11 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"io"
+	"net/http"
+	"strings"
 	"sync/atomic"
 
 	"github.com/valyala/fasthttp"
@@ -32,15 +36,47 @@ func (r *request) checkBody() error {
 	return nil
 }
 
+// guardSignedChunks makes a body of signed chunks fail if it ends before its last, empty chunk. The library verifies a
+// chunk only when the next one begins, so it would accept any content that is cut off in time. After the last chunk it
+// reports the end by itself, and endOnce keeps it from reading on.
+func (r *request) guardSignedChunks() {
+	if !strings.HasPrefix(r.header("X-Amz-Content-Sha256"), "STREAMING-AWS4-") {
+		return
+	}
+	if r.http.Request.Header.ContentLength() == -1 {
+		r.http.SetConnectionClose() // the end of the HTTP body may stay unread
+	}
+	body := endOnce(r.mendTrailer(cmp.Or[io.Reader](r.http.RequestBodyStream(), http.NoBody)))
+	r.http.SetUserValue(string(utils.ContextKeyBodyReader), readFunc(func(p []byte) (int, error) {
+		switch n, err := body.Read(p); {
+		case err != io.EOF && !errors.Is(err, io.ErrUnexpectedEOF):
+			return n, err
+		case n > 0:
+			return n, nil
+		}
+		return 0, s3err.GetAPIError(s3err.ErrIncompleteBody)
+	}))
+}
+
+// endOnce repeats the first error of a body, or its end, without reading it again.
+func endOnce(body io.Reader) io.Reader {
+	var err error
+	return readFunc(func(p []byte) (n int, _ error) {
+		if err == nil {
+			n, err = body.Read(p)
+		}
+		return n, err
+	})
+}
+
 // mendTrailer removes the extra line feed that minio-go sends behind the checksum in a signed trailer. S3 accepts it,
 // but the library takes it for a part of the checksum.
-func (r *request) mendTrailer() {
+func (r *request) mendTrailer(body io.Reader) io.Reader {
 	const odd = "=\n\r\nx-amz-trailer-signature:" // every checksum ends with padding
 	const tailBytes = len(odd) + 64 + len("\r\n\r\n")
-	body, size := r.http.RequestBodyStream(), r.http.Request.Header.ContentLength()
-	if body == nil || size < tailBytes ||
-		r.header("X-Amz-Content-Sha256") != "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" {
-		return
+	size := r.http.Request.Header.ContentLength()
+	if size < tailBytes || r.header("X-Amz-Content-Sha256") != "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" {
+		return body
 	}
 	var tail bytes.Buffer
 	loadTail := readFunc(func([]byte) (int, error) {
@@ -53,8 +89,7 @@ func (r *request) mendTrailer() {
 		}
 		return 0, io.EOF
 	})
-	mended := io.MultiReader(io.LimitReader(body, int64(size-tailBytes)), loadTail, &tail)
-	r.http.SetUserValue(string(utils.ContextKeyBodyReader), mended)
+	return io.MultiReader(io.LimitReader(body, int64(size-tailBytes)), loadTail, &tail)
 }
 
 // formMemory counts the bytes that the library may hold of the forms under way.

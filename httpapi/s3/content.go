@@ -62,7 +62,7 @@ func (c *content) defaultSum() string { return base64.StdEncoding.EncodeToString
 
 // into makes the content the body of a write.
 func (c *content) into(req *model.PutRequest) *model.PutRequest {
-	req.Body, req.Digest, req.Late = c.body, c.md5, c.late
+	req.Body, req.Digest, req.Late = endOnce(c.body), c.md5, c.late
 	return req
 }
 

@@ -55,6 +55,7 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 	kind, meta := row.ContentType, row.Meta
 	replaces := in.MetadataDirective == types.MetadataDirectiveReplace
 	if replaces {
+		in.Metadata = with(requestOf(ctx).meta, in.Metadata)
 		a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, nil}
 		kind, meta = *in.ContentType, with(a.meta(), sameContent(row))
 	}
@@ -70,17 +71,23 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 	} else if tags := row.Meta[metaTags]; tags != "" {
 		meta = with(meta, map[string]string{metaTags: tags})
 	}
+	r, req := requestOf(ctx), &model.PutRequest{Tenant: c.tenant, Path: path, Tier: tier}
+	match, noneMatch := textOrNil(r.header("If-Match")), textOrNil(r.header("If-None-Match"))
+	if err := c.conditions(ctx, path, match, noneMatch, req); err != nil {
+		return nil, err
+	}
 	hasKind, _ := storedChecksum(row)
 	sumKind := cmp.Or(kindOf(in.ChecksumAlgorithm), hasKind)
 	if source == path && uint32(tier) == row.TierAsked && sumKind == hasKind {
 		switch same := !replaces && in.TaggingDirective != types.TaggingDirectiveReplace; {
+		case same && !byVersion && !row.Old():
+			return nil, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
+		case req.MustNotExist || req.IfMatch: // only an ordinary copy checks conditions when it is applied
 		case same && row.Old():
 			// While versioning is suspended a restore is refused, and S3 wants an ordinary copy.
 			if restored, err := c.restore(ctx, path, row); model.CodeOf(err) != model.CodeConflict {
 				return restored, err
 			}
-		case same && !byVersion:
-			return nil, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
 		case !row.Old():
 			return c.change(ctx, path, row, kind, meta)
 		}
@@ -99,10 +106,9 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 	if byVersion {
 		source = "" // the copy is of that version, whether or not it is still the current one
 	}
-	return c.put(ctx, body.into(&model.PutRequest{
-		Tenant: c.tenant, Path: path, Tier: tier, ContentType: kind, Meta: meta, Size: int64(row.SizeBytes), Checksum: &row.Crc32C,
-		Source: source, SourceVersion: row.Version,
-	}))
+	req.ContentType, req.Meta, req.Size, req.Checksum = kind, meta, int64(row.SizeBytes), &row.Crc32C
+	req.Source, req.SourceVersion = source, row.Version
+	return c.put(ctx, body.into(req))
 }
 
 // source finds the object that a request wants a copy of.

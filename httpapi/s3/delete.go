@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"encoding/xml"
 	"errors"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -115,6 +116,10 @@ func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (o
 		}
 		base := refused.BaseError()
 		out.Error = append(out.Error, types.Error{Key: object.Key, VersionId: object.VersionId, Code: &base.Code, Message: &base.Description})
+	}
+	var options struct{ Quiet bool } // the library does not pass it on
+	if xml.Unmarshal(requestOf(ctx).http.Request.Body(), &options) == nil && options.Quiet {
+		out.Deleted = nil
 	}
 	return out, nil
 }

@@ -88,6 +88,9 @@ func (c *caller) resumeBelow(ctx context.Context, l listing) (uint64, error) {
 		}
 		return 0, nil
 	}
+	if l.after == "" {
+		return 0, model.Errorf(model.CodeInvalidArgument, "list", "version-id-marker needs a key-marker")
+	}
 	id, err := parseVersion(l.afterVersion)
 	if id != model.NullVersion {
 		return id, err
@@ -121,13 +124,14 @@ func (f *files) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (out s
 		return out, f.failure(err)
 	}
 	out = s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: textOrNil(prefix), Marker: textOrNil(marker), MaxKeys: &most, Delimiter: textOrNil(delimiter), EncodingType: in.EncodingType,
+		Name: in.Bucket, Prefix: textOrNil(prefix), Marker: textOrNil(marker), MaxKeys: &most, Delimiter: textOrNil(delimiter),
 		IsTruncated: new(p.next != ""), Contents: p.objects, CommonPrefixes: p.prefixes,
 	}
 	if p.next != "" {
 		out.NextMarker = &p.next
 	}
-	return out, nil
+	out.EncodingType, err = encodeKeys(ctx, p.keys(out.Prefix, out.Delimiter, out.Marker, out.NextMarker))
+	return out, f.failure(err)
 }
 
 // ListObjectsV2 lists a bucket.
@@ -156,13 +160,14 @@ func (f *files) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (o
 		StartAfter:        textOrNil(backend.GetStringFromPtr(in.StartAfter)),
 		ContinuationToken: textOrNil(backend.GetStringFromPtr(in.ContinuationToken)),
 		MaxKeys:           &most, Delimiter: textOrNil(backend.GetStringFromPtr(in.Delimiter)),
-		EncodingType: in.EncodingType, KeyCount: new(int32(len(p.objects) + len(p.prefixes))), IsTruncated: new(p.next != ""),
+		KeyCount: new(int32(len(p.objects) + len(p.prefixes))), IsTruncated: new(p.next != ""),
 		Contents: p.objects, CommonPrefixes: p.prefixes,
 	}
 	if p.next != "" {
 		out.NextContinuationToken = new(base64.RawURLEncoding.EncodeToString([]byte(root + p.next)))
 	}
-	return out, nil
+	out.EncodingType, err = encodeKeys(ctx, p.keys(out.Prefix, out.Delimiter, out.StartAfter))
+	return out, f.failure(err)
 }
 
 // ListObjectVersions lists the versions and delete markers of a bucket, those of a key newest first.
@@ -180,21 +185,26 @@ func (f *files) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersion
 		Name: in.Bucket, Prefix: &l.prefix, KeyMarker: &l.after, VersionIdMarker: &l.afterVersion, MaxKeys: &l.most,
 		Delimiter: textOrNil(l.delimiter), IsTruncated: new(p.next != ""), NextKeyMarker: textOrNil(p.next), CommonPrefixes: p.prefixes,
 	}
+	var entries []versionEntry
 	for i, o := range p.objects {
 		row, version, latest := p.files[i].Row, versionName(p.files[i].Row), &p.files[i].Newest
 		if *o.Key == p.next { // a number also for the null version: it stays valid if that is deleted or replaced
 			out.NextVersionIdMarker = new(strconv.FormatUint(row.VersionID(), 10))
 		}
 		if row.DeleteMarker {
-			out.DeleteMarkers = append(out.DeleteMarkers, types.DeleteMarkerEntry{
+			entries = append(entries, versionEntry{"DeleteMarker", types.DeleteMarkerEntry{
 				Key: o.Key, LastModified: o.LastModified, Owner: o.Owner, IsLatest: latest, VersionId: &version,
-			})
+			}})
 			continue
 		}
-		out.Versions = append(out.Versions, s3response.ObjectVersion{
+		entries = append(entries, versionEntry{"Version", s3response.ObjectVersion{
 			Key: o.Key, ETag: o.ETag, LastModified: o.LastModified, Size: o.Size, Owner: o.Owner, IsLatest: latest, VersionId: &version,
 			StorageClass: types.ObjectVersionStorageClass(o.StorageClass), ChecksumAlgorithm: o.ChecksumAlgorithm, ChecksumType: o.ChecksumType,
-		})
+		}})
 	}
-	return out, nil
+	out.EncodingType, err = encodeKeys(ctx, p.keys(out.Prefix, out.Delimiter, out.KeyMarker, out.NextKeyMarker))
+	if err == nil {
+		requestOf(ctx).answer, err = marshalVersions(&out, entries)
+	}
+	return out, f.failure(err)
 }

@@ -85,6 +85,7 @@ func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	var id [uploadIDBytes]byte
 	binary.BigEndian.PutUint64(id[:], uint64(time.Now().UnixMicro())<<8) // ids sort by age
 	_, _ = rand.Read(id[7:])                                             // never fails (crypto/rand)
+	in.Metadata = with(requestOf(ctx).meta, in.Metadata)
 	a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, in.Tagging}
 	out = s3response.InitiateMultipartUploadResult{Bucket: *in.Bucket, Key: *in.Key, UploadId: hex.EncodeToString(id[:])}
 	own := map[string]string{metaBucket: *in.Bucket, metaKey: *in.Key, metaTier: strconv.Itoa(int(tier)), metaAsked: strconv.Itoa(int(asked))}

@@ -115,6 +115,7 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	if err != nil {
 		return nil, err
 	}
+	in.Metadata = with(requestOf(ctx).meta, in.Metadata)
 	a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, in.Tagging}
 	kind := *in.ContentType
 	if strings.HasSuffix(*in.Key, "/") && *in.ContentLength == 0 {

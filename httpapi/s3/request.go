@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
+	"golang.org/x/net/http/httpguts"
 
 	"tiercel/cluster/model"
 )
@@ -110,6 +112,8 @@ type request struct {
 	caller  *caller // set once the request is authorized
 	granted bool    // the policy allows the request, whatever the caller's role is
 	answer  []byte  // if not nil, the request has succeeded, and this replaces the library's response
+
+	meta map[string]string // metadata from the query; the library sees only that in the original headers
 }
 
 type requestKey struct{}
@@ -182,6 +186,46 @@ func (r *request) findAction() error {
 	}
 	if r.action == "" {
 		return s3err.GetMethodNotAllowedErr(r.method, kind, nil)
+	}
+	return r.checkEmptyValues()
+}
+
+// checkEmptyValues refuses a write with an empty version or source, as a script sends for an unset variable. The
+// library would delete the current object, or replace it with an empty one.
+func (r *request) checkEmptyValues() error {
+	const source = "X-Amz-Copy-Source"
+	switch {
+	case !r.reads() && r.http.QueryArgs().Has("versionId") && r.query("versionId") == "":
+		return s3err.GetInvalidArgumentErr(s3err.InvalidArgVersionId, "")
+	case r.putsContent() && r.header(source) == "" && len(r.http.Request.Header.PeekAll(source)) > 0:
+		return s3err.GetInvalidArgumentErr(s3err.InvalidArgCopySourceBucket, "")
+	}
+	return nil
+}
+
+// queryAttribute matches the attributes of an object that a presigned URL may have in its query.
+var queryAttribute = regexp.MustCompile(`^(?i)x-amz-(meta-|(tagging|storage-class|website-redirect-location)$)`)
+
+// takeQueryAttributes turns attributes in the query into headers and r.meta. It must run after the signature check.
+func (r *request) takeQueryAttributes() error {
+	if r.action != auth.PutObjectAction || r.isForm() { // the signature of a form does not cover its query
+		return nil
+	}
+	for name, value := range r.http.QueryArgs().All() {
+		if !queryAttribute.Match(name) || r.header(string(name)) != "" {
+			continue
+		}
+		if !httpguts.ValidHeaderFieldName(string(name)) || !httpguts.ValidHeaderFieldValue(string(value)) {
+			return model.Errorf(model.CodeInvalidArgument, "read request", "%q is not valid as a header", name)
+		}
+		if key, isMeta := strings.CutPrefix(strings.ToLower(string(name)), "x-amz-meta-"); isMeta {
+			r.meta = with(r.meta, map[string]string{key: string(value)})
+		} else {
+			r.http.Request.Header.SetBytesKV(name, value)
+		}
+		if len(r.meta) > model.MaxMetaEntries {
+			return model.Errorf(model.CodeInvalidArgument, "read request", "the query has too much metadata")
+		}
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler)
 	if served, err := f.serveDirectly(r); served {
 		return err
 	}
-	r.mendTrailer()
+	r.guardSignedChunks()
 	if err := f.forms.hold(r, library); err != nil {
 		return err
 	}

@@ -96,12 +96,19 @@ func (f *files) signedTextV2(ctx *fasthttp.RequestCtx, date string) string {
 	}
 	resource := hostBucket(ctx, f.Domain) + string(ctx.URI().PathOriginal())
 	var parameters []string
+	signed := func(parameter string) bool {
+		name, _, _ := strings.Cut(parameter, "=")
+		selects := name != "" && cmp.Or(bucketActions[route{method, name}], objectActions[route{method, name}]) != ""
+		return selects || name == "partNumber" || name == "versionId" || strings.HasPrefix(name, "response-")
+	}
 	for name, value := range ctx.QueryArgs().All() {
-		text := string(name)
-		selects := text != "" && cmp.Or(bucketActions[route{method, text}], objectActions[route{method, text}]) != ""
-		if selects || text == "partNumber" || text == "versionId" || strings.HasPrefix(text, "response-") {
+		if text := string(name); signed(text) {
 			if len(value) > 0 {
 				text += "=" + string(value)
+			}
+			// An escaped = or & must not hide a signed parameter in a name or in another parameter.
+			if slices.Contains(name, '=') || slices.ContainsFunc(strings.Split(text, "&")[1:], signed) {
+				text = url.QueryEscape(text)
 			}
 			parameters = append(parameters, text)
 		}

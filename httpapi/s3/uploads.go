@@ -88,6 +88,9 @@ func (f *files) ListMultipartUploads(
 		return out, s3err.GetInvalidArgumentErr(s3err.InvalidArgUploadIdMarker, out.UploadIDMarker)
 	}
 	found, err := c.firstUploads(ctx, &out)
+	if err != nil {
+		return out, f.failure(err)
+	}
 	out.IsTruncated = len(found) > out.MaxUploads
 	for _, u := range found[:min(len(found), out.MaxUploads)] {
 		if u.UploadID == "" {
@@ -99,6 +102,15 @@ func (f *files) ListMultipartUploads(
 			out.NextKeyMarker, out.NextUploadIDMarker = u.Key, u.UploadID
 		}
 	}
+	keys := []*string{&out.Prefix, &out.Delimiter, &out.KeyMarker, &out.NextKeyMarker}
+	for i := range out.Uploads {
+		keys = append(keys, &out.Uploads[i].Key)
+	}
+	for i := range out.CommonPrefixes {
+		keys = append(keys, &out.CommonPrefixes[i].Prefix)
+	}
+	encoding, err := encodeKeys(ctx, keys)
+	out.EncodingType = string(encoding)
 	return out, f.failure(err)
 }
 

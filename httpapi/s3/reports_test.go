@@ -1,0 +1,118 @@
+package s3
+
+import (
+	"crypto/hmac"
+	"crypto/sha1"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/stretchr/testify/require"
+)
+
+// These tests repeat faults that users of other S3 servers have reported.
+
+func TestSignedChunks(t *testing.T) {
+	s := newSite(t)
+	const payload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+	req := s.request("", "PUT /pail/a", "", "X-Amz-Content-Sha256: "+payload, "X-Amz-Decoded-Content-Length: 4")
+	keys := aws.Credentials{AccessKeyID: "writer", SecretAccessKey: "secret"}
+	require.NoError(t, signer().SignHTTP(t.Context(), keys, req, payload, "s3", Region, time.Now()))
+	a, _ := parseAuthorization(req.Header.Get("Authorization"))
+	chunk := func(data string) string {
+		h := hmac.New(sha256.New, new(signingKeys).key(&a, "secret").derived)
+		fmt.Fprintf(h, "AWS4-HMAC-SHA256-PAYLOAD\n%s\n%s\n%s\n%s\n%x",
+			req.Header.Get("X-Amz-Date"), a.scope, a.signature, emptyPayload, sha256.Sum256([]byte(data)))
+		a.signature = hex.EncodeToString(h.Sum(nil))
+		return fmt.Sprintf("%x;chunk-signature=%s\r\n%s\r\n", len(data), a.signature, data)
+	}
+	send := func(code, body string) {
+		req.Body, req.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
+		s.answers(code, req)
+	}
+	whole := chunk("good") + chunk("")
+	for end := range len(whole) {
+		send("IncompleteBody", whole[:end])
+	}
+	send("SignatureDoesNotMatch", strings.Replace(whole, "good", "evil", 1))
+	require.NotContains(t, s.store.rows, "default/pail/a")
+	send("", whole)
+}
+
+func TestSignatureV2_AParameterCannotBeHidden(t *testing.T) {
+	s := newSite(t)
+	until, h := time.Now().Add(time.Hour).Unix(), hmac.New(sha1.New, []byte("secret"))
+	fmt.Fprintf(h, "GET\n\n\n%d\n/pail/open/a?response-content-type=a&b&versionId=1", until)
+	line := fmt.Sprintf("GET /pail/open/a?AWSAccessKeyId=reader&Expires=%d&Signature=%s&response-content-type",
+		until, url.QueryEscape(base64.StdEncoding.EncodeToString(h.Sum(nil))))
+	s.want("", "", line+"=a%26b&versionId=1", "")
+	for _, rest := range []string{"=a%26b%26versionId=1", "=a%26b&versionId%3D1", "%3Da%26b&versionId=1"} {
+		s.want("SignatureDoesNotMatch", "", line+rest, "")
+	}
+}
+
+func TestAttributesInTheQueryAreKept(t *testing.T) {
+	s := newSite(t)
+	const line = "PUT /pail/a?x-amz-meta-team=blue&X-Amz-Tagging=a%3Db"
+	s.want("", "writer", line, "")
+	require.Subset(t, s.store.rows["default/pail/a"].Meta, map[string]string{"team": "blue", metaTags: "a=b"})
+	s.want("InvalidArgument", "writer", "PUT /pail/a?x-amz-meta-a%0Ab=c", "")
+	s.setPolicy(says(deny, "*", "PutObjectTagging", "/*"))
+	s.want(forbidden, "writer", line, "")
+}
+
+func TestACopyChecksConditionsOnItsTarget(t *testing.T) {
+	s := newSite(t)
+	const source, replace = "X-Amz-Copy-Source: pail/open/a", "X-Amz-Metadata-Directive: REPLACE"
+	for _, path := range []string{"/pail/shut/a", "/pail/open/a"} {
+		s.want("PreconditionFailed", "writer", "PUT "+path, "", source, replace, "If-None-Match: *")
+		s.want("PreconditionFailed", "writer", "PUT "+path, "", source, replace, `If-Match: "00"`)
+		s.want("", "writer", "PUT "+path, "", source, replace, "If-Match: "+etagOf(s.store.rows["default"+path]))
+	}
+	s.want("", "writer", "PUT /pail/new", "", source, "If-None-Match: *")
+}
+
+func TestAnEmptyVersionOrSourceIsRefused(t *testing.T) {
+	s := newSite(t)
+	s.want("InvalidArgument", "writer", "DELETE /pail/open/a?versionId=", "")
+	s.want("InvalidArgument", "writer", "PUT /pail/open/a", "", "X-Amz-Copy-Source: ")
+}
+
+func TestAQuietDeleteReportsOnlyErrors(t *testing.T) {
+	s := newSite(t)
+	s.setPolicy(says(deny, "*", "*", "/shut/*"))
+	got := s.want("", "writer", "POST /pail?delete", strings.Replace(deleteBoth, ">", "><Quiet>true</Quiet>", 1))
+	require.Contains(t, got, "shut/a")
+	require.NotContains(t, got, "open/a")
+}
+
+func TestListsEncodeKeysOnRequest(t *testing.T) {
+	s := newSite(t)
+	const key = "d/%20%2B%25%EF%BF%BF"
+	s.want("", "writer", "PUT /pail/"+key, "")
+	s.want("", "writer", "POST /pail/"+key+"?uploads&x-amz-storage-class=STANDARD_IA", "")
+	for _, list := range []string{"marker=", "list-type=2", "versions", "uploads"} {
+		line := "GET /pail?prefix=d/%20&" + list
+		got := s.want("", "reader", line+"&encoding-type=url", "")
+		for _, want := range []string{"<Key>" + key + "<", "<Prefix>d/%20<", "<EncodingType>url<"} {
+			require.Contains(t, got, want)
+		}
+		require.Contains(t, s.want("", "reader", line, ""), "<Key>d/ +%")
+		s.want("InvalidArgument", "reader", line+"&encoding-type=other", "")
+	}
+}
+
+func TestVersionsAndDeleteMarkersAreListedInOneOrder(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail/z", "")
+	s.store.rows["default/pail/shut/a"].DeleteMarker = true
+	require.Regexp(t, "<Version>.*<DeleteMarker>.*<Version>", s.want("", "reader", "GET /pail?versions", ""))
+	s.want("InvalidArgument", "reader", "GET /pail?versions&version-id-marker=1", "")
+}
