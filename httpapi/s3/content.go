@@ -27,9 +27,13 @@ type content struct {
 
 // newContent computes a checksum of a kind for a body. If sent is not empty, reading fails unless it matches.
 func newContent(body io.Reader, kind utils.HashType, sent string) (*content, error) {
+	trailer, chunked := body.(middlewares.ChecksumReader)
+	if chunked {
+		body = refuseBrokenChunks(body)
+	}
 	c := &content{body: body, kind: kind, md5: md5.New()}
-	switch trailer, ok := body.(middlewares.ChecksumReader); {
-	case ok && trailer.Algorithm() != "": // the library verifies it
+	switch {
+	case chunked && trailer.Algorithm() != "": // the library verifies it
 		c.kind, c.sum = kindOf(types.ChecksumAlgorithm(trailer.Algorithm())), trailer.Checksum
 	case kind == defaultKind:
 		c.sum = c.defaultSum
@@ -42,6 +46,18 @@ func newContent(body io.Reader, kind utils.HashType, sent string) (*content, err
 		c.body, c.sum = summed, summed.Sum
 	}
 	return c, nil
+}
+
+// refuseBrokenChunks turns a panic of the library's chunk decoder into an error. A negative chunk size causes one.
+func refuseBrokenChunks(decoder io.Reader) io.Reader {
+	return readFunc(func(p []byte) (_ int, err error) {
+		defer func() {
+			if recover() != nil {
+				err = s3err.GetAPIError(s3err.ErrIncompleteBody)
+			}
+		}()
+		return decoder.Read(p)
+	})
 }
 
 // addDefaultSum computes the checksum of defaultKind. The library's own code for it uses no vector instructions.

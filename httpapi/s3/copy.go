@@ -52,25 +52,11 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 	if err != nil {
 		return nil, err
 	}
-	kind, meta := row.ContentType, row.Meta
+	kind, meta, err := copyAttributes(ctx, in, row)
+	if err != nil {
+		return nil, err
+	}
 	replaces := in.MetadataDirective == types.MetadataDirectiveReplace
-	if replaces {
-		in.Metadata = with(requestOf(ctx).meta, in.Metadata)
-		a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, nil}
-		kind, meta = *in.ContentType, with(a.meta(), sameContent(row))
-	}
-	meta = with(meta, nil)
-	if !replaces {
-		delete(meta, metaRedirect) // it is of one object alone
-	}
-	if in.TaggingDirective == types.TaggingDirectiveReplace {
-		if err := checkTags(in.Tagging); err != nil {
-			return nil, err
-		}
-		meta = with(meta, map[string]string{metaTags: backend.GetStringFromPtr(in.Tagging)})
-	} else if tags := row.Meta[metaTags]; tags != "" {
-		meta = with(meta, map[string]string{metaTags: tags})
-	}
 	r, req := requestOf(ctx), &model.PutRequest{Tenant: c.tenant, Path: path, Tier: tier}
 	match, noneMatch := textOrNil(r.header("If-Match")), textOrNil(r.header("If-None-Match"))
 	if err := c.conditions(ctx, path, match, noneMatch, req); err != nil {
@@ -109,6 +95,32 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 	req.ContentType, req.Meta, req.Size, req.Checksum = kind, meta, int64(row.SizeBytes), &row.Crc32C
 	req.Source, req.SourceVersion = source, row.Version
 	return c.put(ctx, body.into(req))
+}
+
+// copyAttributes returns the content type and the metadata for a copy of a row.
+func copyAttributes(
+	ctx context.Context, in *s3response.CopyObjectInput, row *messages.FileRow,
+) (string, map[string]string, error) {
+	kind, meta := row.ContentType, row.Meta
+	replaces := in.MetadataDirective == types.MetadataDirectiveReplace
+	if replaces {
+		in.Metadata = with(requestOf(ctx).meta, in.Metadata)
+		a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, nil}
+		kind, meta = *in.ContentType, with(a.meta(), sameContent(row))
+	}
+	meta = with(meta, nil)
+	if !replaces {
+		delete(meta, metaRedirect) // it is of one object alone
+	}
+	if in.TaggingDirective == types.TaggingDirectiveReplace {
+		if err := checkTags(in.Tagging); err != nil {
+			return "", nil, err
+		}
+		meta = with(meta, map[string]string{metaTags: backend.GetStringFromPtr(in.Tagging)})
+	} else if tags := row.Meta[metaTags]; tags != "" {
+		meta = with(meta, map[string]string{metaTags: tags})
+	}
+	return kind, meta, nil
 }
 
 // source finds the object that a request wants a copy of.

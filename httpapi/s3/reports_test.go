@@ -41,6 +41,7 @@ func TestSignedChunks(t *testing.T) {
 	for end := range len(whole) {
 		send("IncompleteBody", whole[:end])
 	}
+	send("IncompleteBody", "-"+whole)
 	send("SignatureDoesNotMatch", strings.Replace(whole, "good", "evil", 1))
 	require.NotContains(t, s.store.rows, "default/pail/a")
 	send("", whole)

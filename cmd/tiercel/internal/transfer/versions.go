@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -25,7 +26,11 @@ func (p Past) file(ctx context.Context, c *tiercel.Client, path string) (*api.Fi
 		switch {
 		case err != nil:
 			return nil, err
-		case p.At != "" || v.Version == p.Version:
+		case v.Version == p.Version && v.DeleteMarker:
+			return nil, model.Errorf(model.CodeNotFound, "look up "+path,
+				"version %d is a delete marker and has no content", p.Version)
+		// After a change of tier, lists of files show a newer number than the history. The ETag begins with it.
+		case p.At != "" || v.Version == p.Version || strings.HasPrefix(v.ETag, fmt.Sprintf(`"%x-`, p.Version)):
 			return &v.File, nil
 		}
 	}
