@@ -82,6 +82,9 @@ func (s *Server) warnOfLinks(a *api.ClusterStatus) {
 		if l.Error != "" {
 			warn("the link %s is disconnected (%s); see 'tiercel link show %[1]s'", l.Error)
 		}
+		if l.Error != "" && l.Link.Terms.GetRole().GetSwitching() {
+			warn("the link %s refuses writes below %v, because a switch cannot end; 'tiercel link promote %[1]s' ends it", l.Link.Scope.Prefixes)
+		}
 		if l.Held > 0 {
 			warn("the link %s cannot send %d of its files; run 'tiercel link files %[1]s' in both clusters", l.Held)
 		}

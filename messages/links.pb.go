@@ -27,11 +27,12 @@ const (
 type LinkQueue int32
 
 const (
-	LinkQueue_LINK_FRESH LinkQueue = 0 // every change begins here
-	LinkQueue_LINK_LARGE LinkQueue = 1
-	LinkQueue_LINK_HUGE  LinkQueue = 2 // its content takes long to send
-	LinkQueue_LINK_COPY  LinkQueue = 3 // found by a walk
-	LinkQueue_LINK_HELD  LinkQueue = 4 // could not be sent; tried again from time to time
+	LinkQueue_LINK_FRESH   LinkQueue = 0 // every write begins here
+	LinkQueue_LINK_LARGE   LinkQueue = 1
+	LinkQueue_LINK_HUGE    LinkQueue = 2 // its content takes long to send
+	LinkQueue_LINK_COPY    LinkQueue = 3 // found by a walk
+	LinkQueue_LINK_HELD    LinkQueue = 4 // could not be sent; tried again from time to time
+	LinkQueue_LINK_DELETED LinkQueue = 5 // deletions wait here until the files that were written before them have arrived
 )
 
 // Enum value maps for LinkQueue.
@@ -42,13 +43,15 @@ var (
 		2: "LINK_HUGE",
 		3: "LINK_COPY",
 		4: "LINK_HELD",
+		5: "LINK_DELETED",
 	}
 	LinkQueue_value = map[string]int32{
-		"LINK_FRESH": 0,
-		"LINK_LARGE": 1,
-		"LINK_HUGE":  2,
-		"LINK_COPY":  3,
-		"LINK_HELD":  4,
+		"LINK_FRESH":   0,
+		"LINK_LARGE":   1,
+		"LINK_HUGE":    2,
+		"LINK_COPY":    3,
+		"LINK_HELD":    4,
+		"LINK_DELETED": 5,
 	}
 )
 
@@ -192,20 +195,22 @@ func (LinkQuery_Of) EnumDescriptor() ([]byte, []int) {
 // link row: l/<name>. Both clusters have one.
 // tombstone row: e/<id 16 hex>d<path> -> FileRow with link_stamp and ages_from_ms
 // pending row:   e/<id 16 hex>p<path> -> LinkPending
-// queue row:     e/<id 16 hex>q<queue><since 16 hex><change 16 hex> -> path
+// queue row:     e/<id 16 hex>q<queue><since, first_change and change, 16 hex each> -> path
 type LinkRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Scope         *LinkScope             `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	Terms         *LinkTerms             `protobuf:"bytes,2,opt,name=terms,proto3" json:"terms,omitempty"`
-	Peer          string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`                       // id of the other cluster
-	Dial          *LinkDial              `protobuf:"bytes,4,opt,name=dial,proto3" json:"dial,omitempty"`                       // only in the cluster that drives the link
-	ClockUs       uint64                 `protobuf:"varint,5,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"` // highest time of any stamp
-	Changes       uint64                 `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`                // counts the changes that were queued
-	Queues        []*LinkBacklog         `protobuf:"bytes,7,rep,name=queues,proto3" json:"queues,omitempty"`                   // by LinkQueue
-	Report        *LinkReport            `protobuf:"bytes,8,opt,name=report,proto3" json:"report,omitempty"`
-	SweptMs       uint64                 `protobuf:"varint,9,opt,name=swept_ms,json=sweptMs,proto3" json:"swept_ms,omitempty"` // when its tombstones were checked last, on the clock of ExpiryRow
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Scope               *LinkScope             `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	Terms               *LinkTerms             `protobuf:"bytes,2,opt,name=terms,proto3" json:"terms,omitempty"`
+	Peer                string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`                       // id of the other cluster
+	Dial                *LinkDial              `protobuf:"bytes,4,opt,name=dial,proto3" json:"dial,omitempty"`                       // only in the cluster that drives the link
+	ClockUs             uint64                 `protobuf:"varint,5,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"` // highest time of any stamp
+	Changes             uint64                 `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`                // counts the changes that were queued
+	Queues              []*LinkBacklog         `protobuf:"bytes,7,rep,name=queues,proto3" json:"queues,omitempty"`                   // by LinkQueue
+	Report              *LinkReport            `protobuf:"bytes,8,opt,name=report,proto3" json:"report,omitempty"`
+	SweptMs             uint64                 `protobuf:"varint,9,opt,name=swept_ms,json=sweptMs,proto3" json:"swept_ms,omitempty"`                                          // when its tombstones were checked last, on the clock of ExpiryRow
+	VerifiedOrigin      uint64                 `protobuf:"fixed64,10,opt,name=verified_origin,json=verifiedOrigin,proto3" json:"verified_origin,omitempty"`                   // the newest master of this cluster under which a walk has ended
+	ReceivedUntilUnixMs int64                  `protobuf:"varint,11,opt,name=received_until_unix_ms,json=receivedUntilUnixMs,proto3" json:"received_until_unix_ms,omitempty"` // the peer's sent_until in the last report under that master
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *LinkRow) Reset() {
@@ -297,6 +302,20 @@ func (x *LinkRow) GetReport() *LinkReport {
 func (x *LinkRow) GetSweptMs() uint64 {
 	if x != nil {
 		return x.SweptMs
+	}
+	return 0
+}
+
+func (x *LinkRow) GetVerifiedOrigin() uint64 {
+	if x != nil {
+		return x.VerifiedOrigin
+	}
+	return 0
+}
+
+func (x *LinkRow) GetReceivedUntilUnixMs() int64 {
+	if x != nil {
+		return x.ReceivedUntilUnixMs
 	}
 	return 0
 }
@@ -695,8 +714,9 @@ type LinkPending struct {
 	SinceUnixMs   int64                  `protobuf:"varint,2,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"` // of the first change that was not sent; 0: found by a walk
 	Change        uint64                 `protobuf:"varint,3,opt,name=change,proto3" json:"change,omitempty"`                                // LinkRow.changes at its newest change
 	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	MovedFrom     string                 `protobuf:"bytes,5,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"` // a path at which the other cluster may have the content
-	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`                        // why it is held
+	MovedFrom     string                 `protobuf:"bytes,5,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`        // a path at which the other cluster may have the content
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`                               // why it is held
+	FirstChange   uint64                 `protobuf:"varint,7,opt,name=first_change,json=firstChange,proto3" json:"first_change,omitempty"` // no change before this one is unsent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -773,14 +793,22 @@ func (x *LinkPending) GetReason() string {
 	return ""
 }
 
+func (x *LinkPending) GetFirstChange() uint64 {
+	if x != nil {
+		return x.FirstChange
+	}
+	return 0
+}
+
 // LinkEntry is the state of one path.
 type LinkEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Row           *FileRow               `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`     // empty: there is no file
 	Stamp         *LinkStamp             `protobuf:"bytes,3,opt,name=stamp,proto3" json:"stamp,omitempty"` // of the file or of its deletion; empty: neither has one
-	Lost          bool                   `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`  // the log says that content of the file is gone
+	Lost          bool                   `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`  // the log says that content of the file is gone, or that all its copies are damaged
 	Pending       *LinkPending           `protobuf:"bytes,5,opt,name=pending,proto3" json:"pending,omitempty"`
+	MovedStamp    *LinkStamp             `protobuf:"bytes,6,opt,name=moved_stamp,json=movedStamp,proto3" json:"moved_stamp,omitempty"` // of the deletion at pending.moved_from, which is applied together with the file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -850,6 +878,13 @@ func (x *LinkEntry) GetPending() *LinkPending {
 	return nil
 }
 
+func (x *LinkEntry) GetMovedStamp() *LinkStamp {
+	if x != nil {
+		return x.MovedStamp
+	}
+	return nil
+}
+
 // LinkSite is what one cluster knows of its own end of a link.
 type LinkSite struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -861,8 +896,12 @@ type LinkSite struct {
 	Queues          []*LinkBacklog         `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
 	Changes         uint64                 `protobuf:"varint,7,opt,name=changes,proto3" json:"changes,omitempty"`
 	Conflicts       uint64                 `protobuf:"varint,8,opt,name=conflicts,proto3" json:"conflicts,omitempty"` // losing versions that it keeps, counted up to 10,000; only in a query of STATE
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// No walk has ended under its present master, so it may have forgotten what it got after received_until.
+	Unverified          bool   `protobuf:"varint,9,opt,name=unverified,proto3" json:"unverified,omitempty"`
+	ReceivedUntilUnixMs int64  `protobuf:"varint,10,opt,name=received_until_unix_ms,json=receivedUntilUnixMs,proto3" json:"received_until_unix_ms,omitempty"`
+	DamagedAt           uint64 `protobuf:"varint,11,opt,name=damaged_at,json=damagedAt,proto3" json:"damaged_at,omitempty"` // log index at which content was last found lost or damaged
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *LinkSite) Reset() {
@@ -947,6 +986,27 @@ func (x *LinkSite) GetChanges() uint64 {
 func (x *LinkSite) GetConflicts() uint64 {
 	if x != nil {
 		return x.Conflicts
+	}
+	return 0
+}
+
+func (x *LinkSite) GetUnverified() bool {
+	if x != nil {
+		return x.Unverified
+	}
+	return false
+}
+
+func (x *LinkSite) GetReceivedUntilUnixMs() int64 {
+	if x != nil {
+		return x.ReceivedUntilUnixMs
+	}
+	return 0
+}
+
+func (x *LinkSite) GetDamagedAt() uint64 {
+	if x != nil {
+		return x.DamagedAt
 	}
 	return 0
 }
@@ -2279,7 +2339,7 @@ var File_messages_links_proto protoreflect.FileDescriptor
 const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/links.proto\x12\n" +
-	"tiercel.v1\x1a\x13messages/rows.proto\"\xd2\x02\n" +
+	"tiercel.v1\x1a\x13messages/rows.proto\"\xb0\x03\n" +
 	"\aLinkRow\x12+\n" +
 	"\x05scope\x18\x01 \x01(\v2\x15.tiercel.v1.LinkScopeR\x05scope\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.tiercel.v1.LinkTermsR\x05terms\x12\x12\n" +
@@ -2289,7 +2349,10 @@ const file_messages_links_proto_rawDesc = "" +
 	"\achanges\x18\x06 \x01(\x04R\achanges\x12/\n" +
 	"\x06queues\x18\a \x03(\v2\x17.tiercel.v1.LinkBacklogR\x06queues\x12.\n" +
 	"\x06report\x18\b \x01(\v2\x16.tiercel.v1.LinkReportR\x06report\x12\x19\n" +
-	"\bswept_ms\x18\t \x01(\x04R\asweptMs\"\x96\x01\n" +
+	"\bswept_ms\x18\t \x01(\x04R\asweptMs\x12'\n" +
+	"\x0fverified_origin\x18\n" +
+	" \x01(\x06R\x0everifiedOrigin\x123\n" +
+	"\x16received_until_unix_ms\x18\v \x01(\x03R\x13receivedUntilUnixMs\"\x96\x01\n" +
 	"\tLinkScope\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -2317,7 +2380,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"token_name\x18\x02 \x01(\tR\ttokenName\"9\n" +
 	"\vLinkBacklog\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xc3\x01\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xe6\x01\n" +
 	"\vLinkPending\x12+\n" +
 	"\x05queue\x18\x01 \x01(\x0e2\x15.tiercel.v1.LinkQueueR\x05queue\x12\"\n" +
 	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
@@ -2325,13 +2388,16 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x1d\n" +
 	"\n" +
 	"moved_from\x18\x05 \x01(\tR\tmovedFrom\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xba\x01\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12!\n" +
+	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\"\xf2\x01\n" +
 	"\tLinkEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12+\n" +
 	"\x05stamp\x18\x03 \x01(\v2\x15.tiercel.v1.LinkStampR\x05stamp\x12\x12\n" +
 	"\x04lost\x18\x04 \x01(\bR\x04lost\x121\n" +
-	"\apending\x18\x05 \x01(\v2\x17.tiercel.v1.LinkPendingR\apending\"\x92\x02\n" +
+	"\apending\x18\x05 \x01(\v2\x17.tiercel.v1.LinkPendingR\apending\x126\n" +
+	"\vmoved_stamp\x18\x06 \x01(\v2\x15.tiercel.v1.LinkStampR\n" +
+	"movedStamp\"\x86\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
 	"\n" +
@@ -2342,7 +2408,14 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x12sent_until_unix_ms\x18\x05 \x01(\x03R\x0fsentUntilUnixMs\x12/\n" +
 	"\x06queues\x18\x06 \x03(\v2\x17.tiercel.v1.LinkBacklogR\x06queues\x12\x18\n" +
 	"\achanges\x18\a \x01(\x04R\achanges\x12\x1c\n" +
-	"\tconflicts\x18\b \x01(\x04R\tconflicts\"\x94\x01\n" +
+	"\tconflicts\x18\b \x01(\x04R\tconflicts\x12\x1e\n" +
+	"\n" +
+	"unverified\x18\t \x01(\bR\n" +
+	"unverified\x123\n" +
+	"\x16received_until_unix_ms\x18\n" +
+	" \x01(\x03R\x13receivedUntilUnixMs\x12\x1d\n" +
+	"\n" +
+	"damaged_at\x18\v \x01(\x04R\tdamagedAt\"\x94\x01\n" +
 	"\n" +
 	"LinkReport\x12(\n" +
 	"\x04peer\x18\x01 \x01(\v2\x14.tiercel.v1.LinkSiteR\x04peer\x12\x1c\n" +
@@ -2460,7 +2533,7 @@ const file_messages_links_proto_rawDesc = "" +
 	" \x01(\x04R\rcopyDoneBytes\x12(\n" +
 	"\x10copy_total_bytes\x18\v \x01(\x04R\x0ecopyTotalBytes\x12\x1e\n" +
 	"\vcopy_eta_ms\x18\f \x01(\x04R\tcopyEtaMs\x12\x1c\n" +
-	"\tcomparing\x18\r \x01(\bR\tcomparing*X\n" +
+	"\tcomparing\x18\r \x01(\bR\tcomparing*j\n" +
 	"\tLinkQueue\x12\x0e\n" +
 	"\n" +
 	"LINK_FRESH\x10\x00\x12\x0e\n" +
@@ -2468,7 +2541,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"LINK_LARGE\x10\x01\x12\r\n" +
 	"\tLINK_HUGE\x10\x02\x12\r\n" +
 	"\tLINK_COPY\x10\x03\x12\r\n" +
-	"\tLINK_HELD\x10\x04*N\n" +
+	"\tLINK_HELD\x10\x04\x12\x10\n" +
+	"\fLINK_DELETED\x10\x05*N\n" +
 	"\vLinkVerdict\x12\r\n" +
 	"\tLINK_DONE\x10\x00\x12\r\n" +
 	"\tLINK_SEND\x10\x01\x12\x0e\n" +
@@ -2533,44 +2607,45 @@ var file_messages_links_proto_depIdxs = []int32{
 	27, // 8: tiercel.v1.LinkEntry.row:type_name -> tiercel.v1.FileRow
 	28, // 9: tiercel.v1.LinkEntry.stamp:type_name -> tiercel.v1.LinkStamp
 	10, // 10: tiercel.v1.LinkEntry.pending:type_name -> tiercel.v1.LinkPending
-	9,  // 11: tiercel.v1.LinkSite.queues:type_name -> tiercel.v1.LinkBacklog
-	12, // 12: tiercel.v1.LinkReport.peer:type_name -> tiercel.v1.LinkSite
-	14, // 13: tiercel.v1.LinkReport.walk:type_name -> tiercel.v1.LinkWalk
-	12, // 14: tiercel.v1.LinkWalk.sites:type_name -> tiercel.v1.LinkSite
-	2,  // 15: tiercel.v1.LinkQuery.of:type_name -> tiercel.v1.LinkQuery.Of
-	0,  // 16: tiercel.v1.LinkQuery.queue:type_name -> tiercel.v1.LinkQueue
-	3,  // 17: tiercel.v1.LinkPage.link:type_name -> tiercel.v1.LinkRow
-	12, // 18: tiercel.v1.LinkPage.site:type_name -> tiercel.v1.LinkSite
-	11, // 19: tiercel.v1.LinkPage.entries:type_name -> tiercel.v1.LinkEntry
-	15, // 20: tiercel.v1.ChangeLink.ref:type_name -> tiercel.v1.LinkRef
-	3,  // 21: tiercel.v1.ChangeLink.create:type_name -> tiercel.v1.LinkRow
-	5,  // 22: tiercel.v1.ChangeLink.merge:type_name -> tiercel.v1.LinkTerms
-	8,  // 23: tiercel.v1.ChangeLink.dial:type_name -> tiercel.v1.LinkDial
-	13, // 24: tiercel.v1.ChangeLink.report:type_name -> tiercel.v1.LinkReport
-	19, // 25: tiercel.v1.ChangeLink.offer:type_name -> tiercel.v1.LinkEntries
-	19, // 26: tiercel.v1.ChangeLink.enqueue:type_name -> tiercel.v1.LinkEntries
-	20, // 27: tiercel.v1.ChangeLink.ack:type_name -> tiercel.v1.LinkAcks
-	11, // 28: tiercel.v1.LinkEntries.entries:type_name -> tiercel.v1.LinkEntry
-	21, // 29: tiercel.v1.LinkAcks.acks:type_name -> tiercel.v1.LinkAck
-	0,  // 30: tiercel.v1.LinkAck.queue:type_name -> tiercel.v1.LinkQueue
-	15, // 31: tiercel.v1.LinkCall.ref:type_name -> tiercel.v1.LinkRef
-	16, // 32: tiercel.v1.LinkCall.query:type_name -> tiercel.v1.LinkQuery
-	18, // 33: tiercel.v1.LinkCall.change:type_name -> tiercel.v1.ChangeLink
-	24, // 34: tiercel.v1.LinkCall.fetch:type_name -> tiercel.v1.LinkPieces
-	24, // 35: tiercel.v1.LinkCall.store:type_name -> tiercel.v1.LinkPieces
-	11, // 36: tiercel.v1.LinkCall.begin:type_name -> tiercel.v1.LinkEntry
-	11, // 37: tiercel.v1.LinkCall.finish:type_name -> tiercel.v1.LinkEntry
-	17, // 38: tiercel.v1.LinkAnswer.page:type_name -> tiercel.v1.LinkPage
-	25, // 39: tiercel.v1.LinkAnswer.pieces:type_name -> tiercel.v1.LinkPiece
-	25, // 40: tiercel.v1.LinkPieces.pieces:type_name -> tiercel.v1.LinkPiece
-	11, // 41: tiercel.v1.LinkPiece.entry:type_name -> tiercel.v1.LinkEntry
-	3,  // 42: tiercel.v1.LinkStatus.link:type_name -> tiercel.v1.LinkRow
-	9,  // 43: tiercel.v1.LinkStatus.backlog:type_name -> tiercel.v1.LinkBacklog
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	28, // 11: tiercel.v1.LinkEntry.moved_stamp:type_name -> tiercel.v1.LinkStamp
+	9,  // 12: tiercel.v1.LinkSite.queues:type_name -> tiercel.v1.LinkBacklog
+	12, // 13: tiercel.v1.LinkReport.peer:type_name -> tiercel.v1.LinkSite
+	14, // 14: tiercel.v1.LinkReport.walk:type_name -> tiercel.v1.LinkWalk
+	12, // 15: tiercel.v1.LinkWalk.sites:type_name -> tiercel.v1.LinkSite
+	2,  // 16: tiercel.v1.LinkQuery.of:type_name -> tiercel.v1.LinkQuery.Of
+	0,  // 17: tiercel.v1.LinkQuery.queue:type_name -> tiercel.v1.LinkQueue
+	3,  // 18: tiercel.v1.LinkPage.link:type_name -> tiercel.v1.LinkRow
+	12, // 19: tiercel.v1.LinkPage.site:type_name -> tiercel.v1.LinkSite
+	11, // 20: tiercel.v1.LinkPage.entries:type_name -> tiercel.v1.LinkEntry
+	15, // 21: tiercel.v1.ChangeLink.ref:type_name -> tiercel.v1.LinkRef
+	3,  // 22: tiercel.v1.ChangeLink.create:type_name -> tiercel.v1.LinkRow
+	5,  // 23: tiercel.v1.ChangeLink.merge:type_name -> tiercel.v1.LinkTerms
+	8,  // 24: tiercel.v1.ChangeLink.dial:type_name -> tiercel.v1.LinkDial
+	13, // 25: tiercel.v1.ChangeLink.report:type_name -> tiercel.v1.LinkReport
+	19, // 26: tiercel.v1.ChangeLink.offer:type_name -> tiercel.v1.LinkEntries
+	19, // 27: tiercel.v1.ChangeLink.enqueue:type_name -> tiercel.v1.LinkEntries
+	20, // 28: tiercel.v1.ChangeLink.ack:type_name -> tiercel.v1.LinkAcks
+	11, // 29: tiercel.v1.LinkEntries.entries:type_name -> tiercel.v1.LinkEntry
+	21, // 30: tiercel.v1.LinkAcks.acks:type_name -> tiercel.v1.LinkAck
+	0,  // 31: tiercel.v1.LinkAck.queue:type_name -> tiercel.v1.LinkQueue
+	15, // 32: tiercel.v1.LinkCall.ref:type_name -> tiercel.v1.LinkRef
+	16, // 33: tiercel.v1.LinkCall.query:type_name -> tiercel.v1.LinkQuery
+	18, // 34: tiercel.v1.LinkCall.change:type_name -> tiercel.v1.ChangeLink
+	24, // 35: tiercel.v1.LinkCall.fetch:type_name -> tiercel.v1.LinkPieces
+	24, // 36: tiercel.v1.LinkCall.store:type_name -> tiercel.v1.LinkPieces
+	11, // 37: tiercel.v1.LinkCall.begin:type_name -> tiercel.v1.LinkEntry
+	11, // 38: tiercel.v1.LinkCall.finish:type_name -> tiercel.v1.LinkEntry
+	17, // 39: tiercel.v1.LinkAnswer.page:type_name -> tiercel.v1.LinkPage
+	25, // 40: tiercel.v1.LinkAnswer.pieces:type_name -> tiercel.v1.LinkPiece
+	25, // 41: tiercel.v1.LinkPieces.pieces:type_name -> tiercel.v1.LinkPiece
+	11, // 42: tiercel.v1.LinkPiece.entry:type_name -> tiercel.v1.LinkEntry
+	3,  // 43: tiercel.v1.LinkStatus.link:type_name -> tiercel.v1.LinkRow
+	9,  // 44: tiercel.v1.LinkStatus.backlog:type_name -> tiercel.v1.LinkBacklog
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_messages_links_proto_init() }

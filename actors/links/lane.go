@@ -100,11 +100,9 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 		case verdict == messages.LinkVerdict_LINK_DONE:
 			t.done("")
 		case verdict == messages.LinkVerdict_LINK_NO_QUOTA:
-			t.done("the tenant's quota in the receiving cluster has no room for it")
-		case entry.Lost && !t.reuse:
-			t.done("its content is lost; delete the file or store it again")
+			t.done("the tenant's quota in the receiving cluster has no room for it; a large file needs room beside the one that it replaces")
 		case t.ack.Queue != l.queue:
-		case size <= l.pieceBytes():
+		case size <= l.stride.Load():
 			whole = append(whole, t)
 		default:
 			inParts = append(inParts, t)
@@ -173,7 +171,7 @@ func (l *lane) sendWhole(ctx context.Context, files []*transfer) error {
 	var groups [][]*transfer
 	for from, to, size := 0, 0, uint64(0); to < len(files); {
 		size += files[to].entry.Row.GetSizeBytes()
-		if to++; to == len(files) || to-from == maxPieces || size+files[to].entry.Row.GetSizeBytes() > l.pieceBytes() {
+		if to++; to == len(files) || to-from == maxPieces || size+files[to].entry.Row.GetSizeBytes() > l.stride.Load() {
 			groups, from, size = append(groups, files[from:to]), to, 0
 		}
 	}
@@ -194,6 +192,7 @@ func (l *lane) sendWhole(ctx context.Context, files []*transfer) error {
 func (l *lane) carry(ctx context.Context, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {
 	paid := contentBytes(pieces)
 	l.pay(ctx, paid)
+	began := l.cfg.Env.Now()
 	pieces, err := l.from.fetch(ctx, pieces)
 	if err != nil {
 		return nil, err
@@ -204,6 +203,7 @@ func (l *lane) carry(ctx context.Context, pieces []*messages.LinkPiece) ([]*mess
 	if pieces, err = l.to.store(ctx, pieces); err != nil {
 		return nil, err
 	}
+	l.adapt(paid, l.cfg.Env.Now().Sub(began))
 	return pieces, nil
 }
 
@@ -242,15 +242,22 @@ func (l *lane) sendParts(ctx context.Context, t *transfer) error {
 		return err
 	}
 	size := t.entry.Row.SizeBytes
-	piece := max(l.pieceBytes(), size/maxParts+1)
-	parts := (size - min(size, begun.Offset) + piece - 1) / piece
-	err = l.each(ctx, int(parts), window, func(ctx context.Context, i int) error {
-		offset := begun.Offset + uint64(i)*piece
-		outcomes, err := l.carry(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Offset: offset, Length: min(piece, size-offset), Reuse: t.reuse}})
-		if err == nil && outcomes[0].Error != "" {
-			return conflict("%s", outcomes[0].Error)
+	var taken atomic.Uint64 // bytes after those that were there
+	err = l.each(ctx, window, window, func(ctx context.Context, _ int) error {
+		for {
+			piece := max(l.stride.Load(), size/maxParts+1)
+			offset := min(size, begun.Offset) + taken.Add(piece) - piece
+			if offset >= size {
+				return nil
+			}
+			outcomes, err := l.carry(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Offset: offset, Length: min(piece, size-offset), Reuse: t.reuse}})
+			if err != nil {
+				return err
+			}
+			if outcomes[0].Error != "" {
+				return conflict("%s", outcomes[0].Error)
+			}
 		}
-		return err
 	})
 	if err == nil {
 		_, err = l.to.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: t.entry}})

@@ -32,7 +32,8 @@ type session struct {
 	ends    [2]*end           // this cluster and the other one
 	row     *messages.LinkRow // when the session began
 	walk    atomic.Pointer[messages.LinkWalk]
-	sending sync.Map // paths whose parts are under way
+	stride  atomic.Uint64 // content of one call, as the line has lately carried it
+	sending sync.Map      // paths whose parts are under way
 
 	mu     sync.Mutex
 	bucket pace.Bucket // of both directions together
@@ -41,6 +42,7 @@ type session struct {
 // run returns nil if the session has ended because the link was changed.
 func (s *session) run(ctx context.Context) error {
 	s.walk.Store(s.row.Report.Walk)
+	s.stride.Store(min(firstStride, s.pieceBytes()))
 	s.bucket.SetRate(s.cfg.Env.Now(), s.row.Terms.Settings.BytesPerSecond)
 	tasks := []func(context.Context) error{s.heartbeats}
 	if !s.row.Terms.Settings.Paused {
@@ -122,6 +124,24 @@ func (s *session) pieceBytes() uint64 {
 		return min(piece, s.cfg.PieceBytes)
 	}
 	return piece
+}
+
+// A session begins with small pieces, and makes them larger while each arrives quickly. A slow line that breaks often
+// then loses only seconds of work.
+const (
+	firstStride = 128 << 10
+	quickPiece  = time.Second
+	slowPiece   = 4 * time.Second
+)
+
+// adapt changes the stride after a call has carried so many bytes.
+func (s *session) adapt(bytes uint64, took time.Duration) {
+	switch stride := s.stride.Load(); {
+	case took > slowPiece:
+		s.stride.Store(min(stride, max(bytes/2, pace.MinPieceBytes)))
+	case took < quickPiece:
+		s.stride.Store(min(max(stride, 2*bytes), s.pieceBytes()))
+	}
 }
 
 // pay waits until the bandwidth limit allows so many bytes, or the session ends.

@@ -43,6 +43,7 @@ type Catalog struct {
 		of *messages.ClusterRow
 		is uint64
 	}
+	damagedAt uint64 // index at which a volume last lost its only good copy; not part of the state
 	stampedAt uint64 // index of the entry that got the newest stamp; not part of the state
 
 	dirty   []cachedRow

@@ -2,10 +2,12 @@ package catalog
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/link"
 	"tiercel/messages"
 )
@@ -86,15 +88,22 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
 	c.stampPath(e, l, old.Path, row, link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs))
-	p := &messages.LinkPending{SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: row.GetSizeBytes()}
-	if move := e.cmd.GetMoveFile(); move != nil && row != nil {
-		p.MovedFrom = move.From
-	}
-	if earlier := c.dequeue(l, old.Path); earlier != nil {
-		p.SinceUnixMs = earlier.SinceUnixMs // or a file that changes all the time would hide its lag
-	}
 	l.row.Changes++
-	p.Change = l.row.Changes
+	p := &messages.LinkPending{
+		SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: row.GetSizeBytes(), Change: l.row.Changes, FirstChange: l.row.Changes,
+	}
+	unsent := []*messages.LinkPending{c.dequeue(l, old.Path)}
+	if move := e.cmd.GetMoveFile(); row == nil {
+		p.Queue = messages.LinkQueue_LINK_DELETED
+	} else if move != nil {
+		source := c.pendingAt(l, move.From)
+		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), move.From), append(unsent, source)
+	}
+	for _, earlier := range unsent { // or a file that changes all the time would hide its lag
+		if earlier != nil {
+			p.SinceUnixMs, p.FirstChange = min(p.SinceUnixMs, earlier.SinceUnixMs), min(p.FirstChange, earlier.FirstChange)
+		}
+	}
 	c.enqueue(l, old.Path, p)
 }
 
@@ -125,11 +134,23 @@ func (c *Catalog) linkEntry(l *linkEnd, path string) *messages.LinkEntry {
 	if row == nil {
 		return &messages.LinkEntry{Path: path, Stamp: c.fileAt(l.tombstoneKey(path)).GetLinkStamp()}
 	}
-	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.lostSince(0, row.Extents, row.Manifest) != 0}
+	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.unreadable(row)}
 	if row.LinkStamp.GetLink() == l.row.Scope.Id {
 		state.Stamp = row.LinkStamp
 	}
 	return state
+}
+
+// unreadable reports whether content of a file is lost, or in a volume all of whose copies are damaged.
+func (c *Catalog) unreadable(row *messages.FileRow) bool {
+	extents := row.Extents
+	if row.Manifest != 0 {
+		extents = c.Manifest(row.Manifest, 0, int(row.ManifestExtents))
+	}
+	return slices.ContainsFunc(extents, func(e *messages.Extent) bool {
+		v := c.volumes[e.Volume]
+		return v != nil && (ExtentState(v.row, e) == ExtentLost || compaction.Damaged(v.row))
+	})
 }
 
 func (c *Catalog) pendingAt(l *linkEnd, path string) *messages.LinkPending {
@@ -209,6 +230,7 @@ func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messa
 			continue
 		case ack.Sent:
 			p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs)
+			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))
 		case p.Change == ack.Change || ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0:
 			p.Queue, p.Reason = ack.Queue, ack.Reason
 		}

@@ -36,6 +36,10 @@ func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int
 	}
 	page.Link = proto.CloneOf(l.row)
 	site.Queues, site.Changes = page.Link.Queues, l.row.Changes
+	site.DamagedAt = max(c.lostAt, c.damagedAt)
+	if site.Unverified = l.row.VerifiedOrigin != site.Origin; site.Unverified {
+		site.ReceivedUntilUnixMs = l.row.ReceivedUntilUnixMs
+	}
 	for queue := range site.Queues {
 		c.ascend(l.queuePrefix(messages.LinkQueue(queue)), func(rest, _ string) bool {
 			since, _ := parseHex(rest[:16], 16)
@@ -61,7 +65,7 @@ func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int
 
 // readQueue fills a page with the oldest entries of a queue.
 func (c *Catalog) readQueue(l *linkEnd, q *messages.LinkQuery, page *messages.LinkPage) {
-	prefix, after := l.queuePrefix(q.Queue), q.After
+	prefix, after, writing := l.queuePrefix(q.Queue), q.After, c.oldestWrite(l)
 	limit, size, content := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries)), 0, uint64(0)
 	for {
 		key, path := c.seek(prefix + after + "\x00")
@@ -74,10 +78,29 @@ func (c *Catalog) readQueue(l *linkEnd, q *messages.LinkQuery, page *messages.Li
 		}
 		state := link.Portable(c.linkEntry(l, path))
 		state.Pending, after = c.pendingAt(l, path), key[len(prefix):]
+		if q.Queue == messages.LinkQueue_LINK_DELETED && state.Pending.Change > writing {
+			return
+		}
+		if from := state.Pending.MovedFrom; from != "" {
+			state.MovedStamp = c.fileAt(l.tombstoneKey(from)).GetLinkStamp()
+		}
 		page.Entries = append(page.Entries, state)
 		size += proto.Size(state)
 		content += state.Pending.Bytes
 	}
+}
+
+// oldestWrite returns the first change of a file that is on its way. Later deletions wait for it: a client that stores
+// a new checkpoint and then deletes the old one must not leave the other cluster with neither. They do not wait for
+// held files, which may need the room that they free, nor for the first copy.
+func (c *Catalog) oldestWrite(l *linkEnd) uint64 {
+	oldest := l.row.Changes + 1
+	for _, queue := range []messages.LinkQueue{messages.LinkQueue_LINK_FRESH, messages.LinkQueue_LINK_LARGE, messages.LinkQueue_LINK_HUGE} {
+		if key, path := c.seek(l.queuePrefix(queue)); strings.HasPrefix(key, l.queuePrefix(queue)) {
+			oldest = min(oldest, c.pendingAt(l, path).FirstChange)
+		}
+	}
+	return oldest
 }
 
 func (c *Catalog) readLinkedPaths(l *linkEnd, q *messages.LinkQuery, page *messages.LinkPage) error {

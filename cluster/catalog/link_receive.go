@@ -57,6 +57,7 @@ func (c *Catalog) received(e entry, l *linkEnd, incoming, local *messages.LinkEn
 	}
 	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
 	c.dequeue(l, local.Path)
+	c.dropFiles(l, c.arriving(l, local.Path))
 }
 
 // checkEntries refuses entries whose paths are outside of a link, or repeat.
@@ -99,6 +100,9 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n in
 	if !link.Replaces(in.Stamp, local) {
 		return messages.LinkVerdict_LINK_DONE
 	}
+	if c.Newest(tenant, in.Path).GetVersion() == e.index { // an entry gives a path one version
+		return messages.LinkVerdict_LINK_SEND
+	}
 	source := local
 	if from := in.Pending.GetMovedFrom(); !link.HasContent(local.Row, in) && link.Covers(l.row.Scope, tenant, from) {
 		source = c.linkEntry(l, from)
@@ -114,14 +118,17 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n in
 	if in.Row != nil {
 		charge = quota.Charge(c.cluster, in.Row.Tier, in.Row.SizeBytes)
 	}
-	// A file that cannot fit is not begun: its parts would take the room of all others. One that was begun goes on,
-	// because its parts count already.
-	done := verdict == messages.LinkVerdict_LINK_DONE
-	if c.checkRoom(l, in, local, charge) != nil && (done || c.fileAt(fileKey(tenant, model.UploadsDir+link.UploadID(in.Path))) == nil) {
-		return messages.LinkVerdict_LINK_NO_QUOTA
+	if verdict != messages.LinkVerdict_LINK_DONE {
+		return c.awaitContent(l, in, local, charge, verdict)
 	}
-	if !done {
-		return verdict
+	removal := &messages.LinkEntry{Path: source.Path, Stamp: in.MovedStamp}
+	moves := in.Row != nil && source != local && source.Row.Version != e.index && link.ValidStamp(removal.Stamp, l.row.Scope.Id) &&
+		link.Replaces(removal.Stamp, source) && !link.Conflicts(removal, source)
+	if moves {
+		charge -= c.freedBy(tenant, source.Path, source.Row)
+	}
+	if c.checkRoom(l, in, local, charge) != nil {
+		return messages.LinkVerdict_LINK_NO_QUOTA
 	}
 	if in.Row == nil {
 		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path}) // without a file, only the tombstone is left
@@ -132,5 +139,45 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n in
 		c.addVersion(e, tenant, in.Path, proto.CloneOf(local.Row), row)
 	}
 	c.received(e, l, in, local, extraManifest(e, 2*n+1))
+	if moves {
+		c.applyOffered(e, l, removal, n)
+	}
 	return messages.LinkVerdict_LINK_DONE
+}
+
+// maxWholeBytes is the size above which content always arrives in parts.
+const maxWholeBytes = 4 << 20
+
+// awaitContent returns the verdict if the quota has room for a file that must be sent. Its parts need that room beside
+// the file that they will replace. The parts of a file that cannot fit are dropped, or they would hold up all others.
+func (c *Catalog) awaitContent(l *linkEnd, in, local *messages.LinkEntry, charge int64, verdict messages.LinkVerdict) messages.LinkVerdict {
+	parts := c.arriving(l, in.Path)
+	for _, part := range parts {
+		charge -= quota.Charged(part.Row)
+	}
+	inParts := len(parts) > 0 || in.Row.SizeBytes > maxWholeBytes
+	if len(parts) > model.MaxListLimit || // not all of them were counted
+		c.checkRoom(l, in, local, charge) == nil && (!inParts || c.checkQuota(l.row.Scope.Tenant, charge) == nil) {
+		return verdict
+	}
+	c.dropFiles(l, parts)
+	return messages.LinkVerdict_LINK_NO_QUOTA
+}
+
+// arriving returns the first page of the parts in which a path is arriving, and their record, or nothing. Further parts
+// expire once the record is gone.
+func (c *Catalog) arriving(l *linkEnd, path string) []*messages.ListedFile {
+	tenant, id := l.row.Scope.Tenant, link.UploadID(path)
+	record := c.fileAt(fileKey(tenant, model.UploadsDir+id))
+	if record == nil {
+		return nil
+	}
+	parts, _, _ := c.List(tenant, model.PartsDir+id+"/", "", "", model.MaxListLimit)
+	return append(parts, &messages.ListedFile{Path: model.UploadsDir + id, Row: record})
+}
+
+func (c *Catalog) dropFiles(l *linkEnd, files []*messages.ListedFile) {
+	for _, f := range files {
+		c.dropRow(l.row.Scope.Tenant, f.Path, f.Row)
+	}
 }

@@ -31,7 +31,7 @@ func (l *linkEnd) queuePrefix(queue messages.LinkQueue) string {
 }
 
 func (l *linkEnd) queueKey(p *messages.LinkPending) string {
-	return l.queuePrefix(p.Queue) + hex(uint64(p.SinceUnixMs), 16) + hex(p.Change, 16)
+	return l.queuePrefix(p.Queue) + hex(uint64(p.SinceUnixMs), 16) + hex(p.FirstChange, 16) + hex(p.Change, 16)
 }
 
 // findLink returns the first link whose scope matches, or nil.
@@ -88,6 +88,12 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 		l.row.Dial = k.Dial
 	case *messages.ChangeLink_Report:
 		noteReport(l.row.Report, k.Report, e.cmd.ProposedUnixMs)
+		if link.Verifies(k.Report.GetWalk(), c.cluster.ClusterId, c.linkOrigin()) {
+			l.row.VerifiedOrigin = c.linkOrigin()
+		}
+		if l.row.VerifiedOrigin == c.linkOrigin() {
+			l.row.ReceivedUntilUnixMs = l.row.Report.Peer.GetSentUntilUnixMs()
+		}
 	case *messages.ChangeLink_Offer:
 		return c.applyOffer(e, l, k.Offer.GetEntries())
 	case *messages.ChangeLink_Enqueue:

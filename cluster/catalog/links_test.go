@@ -39,7 +39,13 @@ func linkedRigs(t *testing.T, twoWay bool) (a, b *rig) {
 
 // fresh reads the queue of new changes at a time.
 func (r *rig) fresh(now int64) *messages.LinkPage {
-	page, err := r.c.ReadLink(linkRef, &messages.LinkQuery{Of: messages.LinkQuery_QUEUE}, now)
+	return r.queued(messages.LinkQueue_LINK_FRESH, now)
+}
+
+func (r *rig) deletions() *messages.LinkPage { return r.queued(messages.LinkQueue_LINK_DELETED, 1<<40) }
+
+func (r *rig) queued(queue messages.LinkQueue, now int64) *messages.LinkPage {
+	page, err := r.c.ReadLink(linkRef, &messages.LinkQuery{Of: messages.LinkQuery_QUEUE, Queue: queue}, now)
 	require.NoError(r.t, err)
 	return page
 }
@@ -68,7 +74,11 @@ func deliver(page *messages.LinkPage, from, to *rig) (sent []string) {
 	return sent
 }
 
-func ship(from, to *rig) (sent []string) { return deliver(from.fresh(1<<40), from, to) }
+func ship(from, to *rig) (sent []string) {
+	sent = deliver(from.fresh(1<<40), from, to)
+	deliver(from.deletions(), from, to)
+	return sent
+}
 
 // filesAndConflicts lists the files. The versions in the names of conflicts are left out.
 func (r *rig) filesAndConflicts() (entries []string) {
@@ -196,4 +206,89 @@ func TestLink_ForgetsADeletionAfter90DaysIfItWasSent(t *testing.T) {
 		assert.Equal(t, c.tombstones, a.ix.count("e/0000000000000007d"))
 	}
 	assert.Empty(t, a.c.Verify())
+}
+
+func TestLink_ADeletionWaitsForTheFilesWrittenBeforeIt(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/step1", 10))
+	ship(a, b)
+	for _, step := range [][2]string{{"/m/step2", "/m/step1"}, {"/m/step3", "/m/step2"}} {
+		a.mustDo(dated(2000, a.put(step[0], 20)))
+		a.mustDo(dated(2000, deleteFile(step[1], nil)))
+		assert.Empty(t, a.deletions().Entries, "the other cluster would have no checkpoint")
+	}
+	ship(a, b)
+	assert.Equal(t, []string{"/m/step3=20"}, b.filesAndConflicts())
+}
+
+func TestLink_TwoMovesArriveAsOneAndNeedNoQuota(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/x", 10))
+	ship(a, b)
+	b.limit(10)
+	a.mustDo(moveFile("/m/x", "/m/y", false))
+	a.mustDo(moveFile("/m/y", "/m/z", false))
+	assert.Empty(t, deliver(a.fresh(0), a, b))
+	assert.Equal(t, []string{"/m/z=10"}, b.filesAndConflicts())
+}
+
+func TestLink_DropsThePartsOfAFileThatCannotFitOrWasDeleted(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", bodies(6)...))
+	ship(a, b)
+	a.mustDo(a.put("/m/f", bodies(6)...))
+	begin := func() {
+		b.mustDo(b.put(model.UploadsDir + link.UploadID("/m/f")))
+		b.mustDo(b.put(model.PartsDir+link.UploadID("/m/f")+"/0", 40))
+	}
+	begin()
+	b.limit(120)
+	assert.EqualValues(t, messages.LinkVerdict_LINK_SEND, b.mustDo(offer(a.fresh(0).Entries...)).Verdicts[0])
+	b.limit(119)
+	assert.EqualValues(t, messages.LinkVerdict_LINK_NO_QUOTA, b.mustDo(offer(a.fresh(0).Entries...)).Verdicts[0])
+	assert.Equal(t, []string{"/m/f=60"}, b.filesAndConflicts())
+	begin()
+	a.mustDo(deleteFile("/m/f", nil))
+	ship(a, b)
+	assert.Empty(t, b.filesAndConflicts())
+}
+
+func TestLink_TheSameChecksumDoesNotHideAConflict(t *testing.T) {
+	a, b := linkedRigs(t, true)
+	b.mustDo(dated(1, b.put("/m/f", 10)))
+	a.mustDo(dated(2, a.put("/m/f", 10)))
+	ship(a, b)
+	assert.Equal(t, []string{"/lost+found/conflicts/dr/m/f=10", "/m/f=10"}, b.filesAndConflicts())
+}
+
+func TestLink_ATargetWithANewMasterClaimsNothingNewUntilAWalkHasEnded(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	var walk *messages.LinkWalk
+	completeAt := func(now int64, walked bool) int64 {
+		source := a.fresh(now)
+		if walked {
+			walk = link.NextWalk(walk, source.Link.Terms, source.Site, b.fresh(now).Site)
+			walk.EndedUnixMs = now
+		}
+		b.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Report{Report: &messages.LinkReport{Peer: source.Site, Walk: walk}}}))
+		return link.Status(b.fresh(now).Link, b.fresh(now).Site).CompleteUntilUnixMs
+	}
+	assert.EqualValues(t, 1000, completeAt(1000, true))
+	b.mustDo(masterStarted("n-1", 2))
+	assert.EqualValues(t, 1000, completeAt(2000, false), "its disk may have been put back")
+	assert.EqualValues(t, 3000, completeAt(3000, true))
+}
+
+func TestLink_FetchesAFileAgainWhoseOnlyCopyIsDamaged(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", 10))
+	page := a.fresh(0)
+	deliver(page, a, b)
+	v := b.volume(1)
+	b.mustDo(seal(1, v.Generation, v.CommittedEnd))
+	b.mustDo(&messages.Command{Kind: &messages.Command_MarkDamaged{MarkDamaged: &messages.MarkDamaged{
+		Volume: 1, Generation: v.Generation, Node: "n-1", ReplicaGen: v.Members[0].ReplicaGen,
+	}}})
+	assert.Equal(t, b.index, b.fresh(0).Site.DamagedAt, "which starts a walk")
+	assert.EqualValues(t, messages.LinkVerdict_LINK_SEND, b.mustDo(offer(page.Entries...)).Verdicts[0])
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -164,6 +165,9 @@ func (c *Catalog) markDamaged(e entry, mark *messages.MarkDamaged) *messages.Com
 	}
 	if m := row.Members[i]; m.Verified || !m.Damaged {
 		m.Verified, m.Damaged, m.DamagedAt = false, true, e.index
+		if compaction.Damaged(v.row) {
+			c.damagedAt = e.index
+		}
 		c.changed(v)
 	}
 	return volumeResult(row)

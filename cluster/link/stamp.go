@@ -69,9 +69,11 @@ func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 }
 
 // Conflicts reports whether a change replaces a local file that it did not know of, and that has other content. The
-// file must be kept.
+// file must be kept. Size and checksum count as proof of the same content only between files from before the link,
+// which somebody has probably copied: all files that end with their own CRC have the same one.
 func Conflicts(incoming, local *messages.LinkEntry) bool {
-	return local.Row != nil && !Knew(incoming.Stamp, local.Stamp) && !sameChecksum(incoming.Row, local.Row)
+	copied := incoming.Stamp.Epoch == 0 && local.Stamp.GetEpoch() == 0 && sameChecksum(incoming.Row, local.Row)
+	return local.Row != nil && !Knew(incoming.Stamp, local.Stamp) && !copied && !HasContent(local.Row, incoming)
 }
 
 // HasContent reports whether a local file, which may be nil, has the bytes of an incoming one.

@@ -86,6 +86,11 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 			s.CompleteUntilUnixMs, lag = peer.GetSentUntilUnixMs(), incoming
 		}
 	}
+	for _, site := range []*messages.LinkSite{own, peer} {
+		if site.GetUnverified() && (row.Scope.TwoWay || site.Cluster != role.Source) {
+			s.CompleteUntilUnixMs = min(s.CompleteUntilUnixMs, site.ReceivedUntilUnixMs)
+		}
+	}
 	if !sameGenerations(walk, own, peer) || walk.First && walk.EndedUnixMs == 0 {
 		s.CompleteUntilUnixMs = 0
 	}

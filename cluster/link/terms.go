@@ -59,18 +59,28 @@ func HandOver(source *messages.LinkPage, target *messages.LinkSite, walk *messag
 }
 
 // NextWalk returns the walk that must begin now, or nil. A cluster may have forgotten changes whenever it has a new
-// master, so that is followed by a walk. A walk under way ends first, unless a cluster was recovered.
+// master, so that is followed by a walk, as is a loss of content. A walk under way ends first, unless a cluster was
+// recovered.
 func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *messages.LinkSite) *messages.LinkWalk {
 	first := !sameGenerations(last, own, peer)
 	newRole := last.GetEpoch() != terms.Role.Epoch && !terms.Role.Switching
-	if !first && (last.EndedUnixMs == 0 || sameMasters(last, own, peer) && !newRole && last.Compares == terms.Settings.Compares) {
+	damaged := own.DamagedAt > then(last, own).GetDamagedAt() || peer.GetDamagedAt() > then(last, peer).GetDamagedAt()
+	if !first && (last.EndedUnixMs == 0 || sameMasters(last, own, peer) && !newRole && !damaged &&
+		last.Compares == terms.Settings.Compares) {
 		return nil
 	}
 	walk := &messages.LinkWalk{First: first, Epoch: terms.Role.Epoch, Compares: terms.Settings.Compares, StartedUnixMs: own.NowUnixMs}
 	for _, s := range []*messages.LinkSite{own, peer} {
-		walk.Sites = append(walk.Sites, &messages.LinkSite{Cluster: s.GetCluster(), Generation: s.GetGeneration(), Origin: s.GetOrigin()})
+		walk.Sites = append(walk.Sites, &messages.LinkSite{
+			Cluster: s.GetCluster(), Generation: s.GetGeneration(), Origin: s.GetOrigin(), DamagedAt: s.GetDamagedAt(),
+		})
 	}
 	return walk
+}
+
+// Verifies reports whether a walk has begun and ended under one master of a cluster.
+func Verifies(walk *messages.LinkWalk, cluster string, origin uint64) bool {
+	return walk.GetEndedUnixMs() != 0 && then(walk, &messages.LinkSite{Cluster: cluster}).GetOrigin() == origin
 }
 
 func sameGenerations(walk *messages.LinkWalk, a, b *messages.LinkSite) bool {

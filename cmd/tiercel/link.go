@@ -190,7 +190,11 @@ func (a *app) removeLinkCommand() *command {
 sent. In the cluster in which the link was added, this removes the other cluster's end, too.`,
 		Example: "  tiercel link rm west",
 	}, func(ctx context.Context, r *linkRun) error {
+		before, _ := r.conn.Link(ctx, r.name) // a link can be removed even if this fails
 		removal, err := r.conn.RemoveLink(ctx, r.name)
+		if err == nil && before.Backlog.Files > 0 {
+			r.complain("never sent: " + describeAmount(before.Backlog) + "; a new link will copy files, but will not know of deletions")
+		}
 		where := "in both clusters"
 		if !removal.RemovedInPeer {
 			where = "here; if the other cluster still has it, remove it there, too"
