@@ -22,6 +22,7 @@ const usage = `usage: bench <command> [flags]
   largefile  one huge file in and out: speed and peak memory
   s3         the same work over REST and over S3, by turns
   master     what thousands of simulated workers cost the master
+  link       two linked clusters: lag, throughput, cost for clients
 
 bench <command> -h lists the flags.
 `
@@ -66,6 +67,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return s3Command(ctx, w, rest)
 	case "master":
 		return masterCommand(ctx, w, rest)
+	case "link":
+		return linkCommand(ctx, w, rest)
 	case "echo": // the baseline's child
 		return serveEcho(func(address string) { fmt.Fprintf(w, "ready http=%s\n", address) })
 	}

@@ -73,7 +73,7 @@ func (f *fortress) argsOf(name string) []string {
 	}
 }
 
-func newFortress(t *testing.T) *fortress {
+func newFortress(t *testing.T, args ...string) *fortress {
 	dir := t.TempDir()
 	f := &fortress{t: t, certs: filepath.Join(dir, "certs"), tokens: filepath.Join(dir, "tokens.yaml"), roots: x509.NewCertPool()}
 	f.must("certs", "init-ca", "--dir", f.certs)
@@ -91,7 +91,7 @@ func newFortress(t *testing.T) *fortress {
 	f.reader, f.boss = create("reader", "read-only", "--tenant", "acme"), create("boss", "admin", "--tenant", "acme")
 	f.Cluster, err = procs.Start(procs.Options{
 		Binary: build(t), Dir: dir, Nodes: 3, Token: f.admin, TLS: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS12},
-		Args:   []string{"--heartbeat-interval", "500ms"},
+		Args:   append([]string{"--heartbeat-interval", "500ms"}, args...),
 		ArgsOf: func(number int) []string { return f.argsOf(fmt.Sprintf("node-%d", number)) },
 	})
 	require.NoError(t, err)
