@@ -10,9 +10,6 @@ import (
 	"tiercel/messages"
 )
 
-// MaxCallBytes bounds an encoded LinkCall or LinkAnswer: content, and the attributes of maxPieces files.
-const MaxCallBytes = messages.MaxLinkBytes
-
 // Serve answers a call of another cluster. The caller must have checked that it may act for call.Ref.Tenant.
 //
 // Without the id of a link, the other cluster learns only this cluster's id. It can never make this cluster connect
