@@ -34,7 +34,7 @@ RELEASED    ?= 05beb3f5aa3b81fc47e2a5cfbd3196b0bd98e81a
 RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... ./httpapi ./clients/go
 
 .DEFAULT_GOAL := build
-.PHONY: run build test ci openapi golangci planted race race-if-possible drill-partitions sim sim-cluster sim-links sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance bench proto lint fuzz clean
+.PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim sim-cluster sim-links sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance bench proto lint fuzz clean
 
 run: build
 	./bin/tiercel server --data-dir $(DATA)
@@ -53,11 +53,17 @@ test: lint
 planted:
 	go test -count=1 -timeout 60m ./internal/planted
 
-# What is quick comes first. One package at a time: drills are real processes, which should not
-# compete with others for two cores.
-ci: openapi golangci test python race-if-possible sim-fresh drill-partitions drill-disks drill-upgrade s3-clients
+# What is quick comes first. Drills are real processes and run one at a time. They wait much, so the fresh seeds run
+# beside them, at the lowest priority.
+ci: openapi golangci test python race-if-possible s3-clients
+	@nice -n 19 $(MAKE) --no-print-directory sim-fresh >bin/sim-fresh.log 2>&1 & seeds=$$!; \
+		$(MAKE) --no-print-directory drills; drills=$$?; \
+		wait $$seeds; seeds=$$?; cat bin/sim-fresh.log; [ $$drills = 0 ] && [ $$seeds = 0 ]
 	@echo "planted bugs: share $(PLANTED); make planted tries them all"
-	PLANTED_SHARE=$(PLANTED) go test -p 1 -count=1 -timeout 40m ./internal/planted $(DRILLS)
+	PLANTED_SHARE=$(PLANTED) go test -count=1 -timeout 40m ./internal/planted
+
+drills: drill-partitions drill-disks drill-upgrade
+	go test -count=1 -timeout 40m $(DRILLS)
 
 # The OpenAPI document against the rules of OpenAPI itself, its examples included. What
 # it says of this server is a Go test.

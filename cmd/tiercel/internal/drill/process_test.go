@@ -26,7 +26,6 @@ var (
 	buildErr  error
 )
 
-// TestMain takes away what build has made: it is large, and each run makes one.
 // hideFullDisk gives all servers the free space of this machine's disk as their capacity, if that disk is so full that
 // they would soon warn of it and open no volumes. A drill's own --capacity goes first.
 func hideFullDisk() {
@@ -36,6 +35,7 @@ func hideFullDisk() {
 	}
 }
 
+// TestMain takes away what build has made: it is large, and each run makes one.
 func TestMain(m *testing.M) {
 	hideFullDisk()
 	status := m.Run()
