@@ -85,6 +85,9 @@ func (s *Server) warnOfLinks(a *api.ClusterStatus) {
 		if l.Error != "" && l.Link.Terms.GetRole().GetSwitching() {
 			warn("the link %s refuses writes below %v, because a switch cannot end; 'tiercel link promote %[1]s' ends it", l.Link.Scope.Prefixes)
 		}
+		if l.Link.Terms.GetSettings().GetPaused() {
+			warn("the link %s is paused, with %d changes waiting; 'tiercel link resume %[1]s' continues it", l.Backlog.GetFiles())
+		}
 		if l.Held > 0 {
 			warn("the link %s cannot send %d of its files; run 'tiercel link files %[1]s' in both clusters", l.Held)
 		}

@@ -209,6 +209,7 @@ type LinkRow struct {
 	SweptMs             uint64                 `protobuf:"varint,9,opt,name=swept_ms,json=sweptMs,proto3" json:"swept_ms,omitempty"`                                          // when its tombstones were checked last, on the clock of ExpiryRow
 	VerifiedOrigin      uint64                 `protobuf:"fixed64,10,opt,name=verified_origin,json=verifiedOrigin,proto3" json:"verified_origin,omitempty"`                   // the newest master of this cluster under which a walk has ended
 	ReceivedUntilUnixMs int64                  `protobuf:"varint,11,opt,name=received_until_unix_ms,json=receivedUntilUnixMs,proto3" json:"received_until_unix_ms,omitempty"` // the peer's sent_until in the last report under that master
+	DeletionsAfter      uint64                 `protobuf:"varint,12,opt,name=deletions_after,json=deletionsAfter,proto3" json:"deletions_after,omitempty"`                    // no deletion is sent before the files written up to this change have arrived
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -316,6 +317,13 @@ func (x *LinkRow) GetVerifiedOrigin() uint64 {
 func (x *LinkRow) GetReceivedUntilUnixMs() int64 {
 	if x != nil {
 		return x.ReceivedUntilUnixMs
+	}
+	return 0
+}
+
+func (x *LinkRow) GetDeletionsAfter() uint64 {
+	if x != nil {
+		return x.DeletionsAfter
 	}
 	return 0
 }
@@ -2339,7 +2347,7 @@ var File_messages_links_proto protoreflect.FileDescriptor
 const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/links.proto\x12\n" +
-	"tiercel.v1\x1a\x13messages/rows.proto\"\xb0\x03\n" +
+	"tiercel.v1\x1a\x13messages/rows.proto\"\xd9\x03\n" +
 	"\aLinkRow\x12+\n" +
 	"\x05scope\x18\x01 \x01(\v2\x15.tiercel.v1.LinkScopeR\x05scope\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.tiercel.v1.LinkTermsR\x05terms\x12\x12\n" +
@@ -2352,7 +2360,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\bswept_ms\x18\t \x01(\x04R\asweptMs\x12'\n" +
 	"\x0fverified_origin\x18\n" +
 	" \x01(\x06R\x0everifiedOrigin\x123\n" +
-	"\x16received_until_unix_ms\x18\v \x01(\x03R\x13receivedUntilUnixMs\"\x96\x01\n" +
+	"\x16received_until_unix_ms\x18\v \x01(\x03R\x13receivedUntilUnixMs\x12'\n" +
+	"\x0fdeletions_after\x18\f \x01(\x04R\x0edeletionsAfter\"\x96\x01\n" +
 	"\tLinkScope\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +

@@ -26,6 +26,9 @@ const (
 	acksPerCommand = 500
 )
 
+const noQuota = "the tenant's quota in the receiving cluster has no room for it; " +
+	"a large file needs room beside the one that it replaces"
+
 // lane sends one queue of one cluster to the other.
 type lane struct {
 	*session
@@ -100,7 +103,9 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 		case verdict == messages.LinkVerdict_LINK_DONE:
 			t.done("")
 		case verdict == messages.LinkVerdict_LINK_NO_QUOTA:
-			t.done("the tenant's quota in the receiving cluster has no room for it; a large file needs room beside the one that it replaces")
+			t.done(noQuota)
+		case entry.Pending.Reason == noQuota && size > 0: // there is room now
+			t.ack.Queue = messages.LinkQueue_LINK_FRESH
 		case t.ack.Queue != l.queue:
 		case size <= l.stride.Load():
 			whole = append(whole, t)

@@ -179,7 +179,7 @@ func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileR
 
 // replaceFile stores a checked row and releases what old referred to, unless versioning keeps it.
 func (c *Catalog) replaceFile(e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow) *messages.CommandResult {
-	if sameContent(file, old) {
+	if sameContent(file, old) && file.LinkStamp == nil {
 		row.Meta = old.Meta // its tags may have changed while the content was copied
 	}
 	switch {

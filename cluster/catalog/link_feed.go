@@ -55,10 +55,15 @@ func (c *Catalog) pathsOf(cmd *messages.Command, file *messages.FileAttributes) 
 	case *messages.Command_ChangeVersion:
 		tenant, path := k.ChangeVersion.GetTenant(), k.ChangeVersion.GetPath()
 		if k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK {
+			var deleted []string // come last, so that they wait for the restored files
 			for _, step := range k.ChangeVersion.Steps {
-				paths = append(paths, step.GetPath())
+				if step.GetVersionId() == 0 {
+					deleted = append(deleted, step.GetPath())
+				} else {
+					paths = append(paths, step.GetPath())
+				}
 			}
-			return tenant, paths
+			return tenant, append(paths, deleted...)
 		}
 		row := c.Version(tenant, path, k.ChangeVersion.GetVersionId())
 		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE && row.VersionID() != c.Newest(tenant, path).VersionID() {
@@ -87,7 +92,11 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 	if row != nil && sameBytes {
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
-	c.stampPath(e, l, old.Path, row, link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs))
+	stamp := link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs)
+	if old.Stamp != nil && link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs()) {
+		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1 // another tier or other tags must not undo a write
+	}
+	c.stampPath(e, l, old.Path, row, stamp)
 	l.row.Changes++
 	p := &messages.LinkPending{
 		SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: row.GetSizeBytes(), Change: l.row.Changes, FirstChange: l.row.Changes,
@@ -95,6 +104,9 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 	unsent := []*messages.LinkPending{c.dequeue(l, old.Path)}
 	if move := e.cmd.GetMoveFile(); row == nil {
 		p.Queue = messages.LinkQueue_LINK_DELETED
+		if move == nil && link.Overtaken(unsent[0], e.cmd.ProposedUnixMs) {
+			l.row.DeletionsAfter = p.Change // deletions that waited for this file now wait for its successors
+		}
 	} else if move != nil {
 		source := c.pendingAt(l, move.From)
 		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), move.From), append(unsent, source)

@@ -78,7 +78,7 @@ func (c *Catalog) readQueue(l *linkEnd, q *messages.LinkQuery, page *messages.Li
 		}
 		state := link.Portable(c.linkEntry(l, path))
 		state.Pending, after = c.pendingAt(l, path), key[len(prefix):]
-		if q.Queue == messages.LinkQueue_LINK_DELETED && state.Pending.Change > writing {
+		if q.Queue == messages.LinkQueue_LINK_DELETED && max(state.Pending.Change, l.row.DeletionsAfter) > writing {
 			return
 		}
 		if from := state.Pending.MovedFrom; from != "" {

@@ -19,7 +19,9 @@ func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.
 	if !link.Replaces(file.LinkStamp, local) {
 		return &messages.CommandResult{Version: e.index}
 	}
-	incoming := &messages.LinkEntry{Stamp: file.LinkStamp, Row: &messages.FileRow{SizeBytes: file.SizeBytes, Crc32C: file.Crc32C}}
+	incoming := &messages.LinkEntry{Stamp: file.LinkStamp, Row: &messages.FileRow{
+		SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, ModifiedUnixMs: file.ModifiedUnixMs,
+	}}
 	charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes)
 	if e.cmd.GetComposeFile() != nil {
 		charge = 0 // its parts count already
@@ -39,6 +41,9 @@ func extraManifest(e entry, n int) uint64 { return 1<<63 | e.index<<12 | uint64(
 
 // checkRoom refuses an incoming change that does not fit the quota, together with the file that it must keep.
 func (c *Catalog) checkRoom(l *linkEnd, incoming, local *messages.LinkEntry, charge int64) *messages.CommandResult {
+	if link.HasContent(local.Row, incoming) && link.SameVersion(local.Row, incoming.Stamp, incoming.Row.ModifiedUnixMs) {
+		return c.checkQuota(l.row.Scope.Tenant, charge-quota.Charged(local.Row))
+	}
 	if link.Conflicts(incoming, local) {
 		charge += quota.Charged(local.Row)
 	}
@@ -84,18 +89,21 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		}
 	}
 	res := &messages.CommandResult{Version: e.index, Verdicts: make([]byte, len(entries))}
-	for _, files := range []bool{true, false} { // a moved file is found at its old path before that is deleted
-		for i, in := range entries {
-			if (in.Row != nil) == files {
-				res.Verdicts[i] = byte(c.applyOffered(e, l, in, i))
-			}
+	moved := make([]*messages.LinkEntry, len(entries)) // read first: other entries may replace or delete them
+	for i, in := range entries {
+		if from := in.Pending.GetMovedFrom(); link.Covers(l.row.Scope, l.row.Scope.Tenant, from) {
+			moved[i] = c.linkEntry(l, from)
 		}
+	}
+	for i, in := range entries {
+		res.Verdicts[i] = byte(c.applyOffered(e, l, in, moved[i], i))
 	}
 	return res
 }
 
-// applyOffered applies the n-th entry of an offer, if it can.
-func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n int) messages.LinkVerdict {
+// applyOffered applies the n-th entry of an offer, if it can. moved is what its file's earlier path held before the
+// offer, or nil.
+func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntry, n int) messages.LinkVerdict {
 	tenant, local := l.row.Scope.Tenant, c.linkEntry(l, in.Path)
 	if !link.Replaces(in.Stamp, local) {
 		return messages.LinkVerdict_LINK_DONE
@@ -104,8 +112,8 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n in
 		return messages.LinkVerdict_LINK_SEND
 	}
 	source := local
-	if from := in.Pending.GetMovedFrom(); !link.HasContent(local.Row, in) && link.Covers(l.row.Scope, tenant, from) {
-		source = c.linkEntry(l, from)
+	if moved != nil && !link.HasContent(local.Row, in) {
+		source = moved
 	}
 	verdict := messages.LinkVerdict_LINK_SEND
 	switch has := !source.Lost && link.HasContent(source.Row, in); {
@@ -122,7 +130,8 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n in
 		return c.awaitContent(l, in, local, charge, verdict)
 	}
 	removal := &messages.LinkEntry{Path: source.Path, Stamp: in.MovedStamp}
-	moves := in.Row != nil && source != local && source.Row.Version != e.index && link.ValidStamp(removal.Stamp, l.row.Scope.Id) &&
+	moves := in.Row != nil && source != local && source.Row.Version == c.Version(tenant, source.Path, 0).GetVersion() &&
+		link.ValidStamp(removal.Stamp, l.row.Scope.Id) &&
 		link.Replaces(removal.Stamp, source) && !link.Conflicts(removal, source)
 	if moves {
 		charge -= c.freedBy(tenant, source.Path, source.Row)
@@ -133,14 +142,15 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in *messages.LinkEntry, n in
 	if in.Row == nil {
 		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path}) // without a file, only the tombstone is left
 	} else {
-		row := c.newRow(e, link.Attributes(tenant, in))
+		file := link.Attributes(tenant, in)
+		row := c.newRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents = source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
 		c.share(row, extraManifest(e, 2*n))
-		c.addVersion(e, tenant, in.Path, proto.CloneOf(local.Row), row)
+		c.replaceFile(e, file, fileKey(tenant, in.Path), proto.CloneOf(local.Row), row)
 	}
 	c.received(e, l, in, local, extraManifest(e, 2*n+1))
 	if moves {
-		c.applyOffered(e, l, removal, n)
+		c.applyOffered(e, l, removal, nil, n)
 	}
 	return messages.LinkVerdict_LINK_DONE
 }

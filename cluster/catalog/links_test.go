@@ -212,13 +212,13 @@ func TestLink_ADeletionWaitsForTheFilesWrittenBeforeIt(t *testing.T) {
 	a, b := linkedRigs(t, false)
 	a.mustDo(a.put("/m/step1", 10))
 	ship(a, b)
-	for _, step := range [][2]string{{"/m/step2", "/m/step1"}, {"/m/step3", "/m/step2"}} {
-		a.mustDo(dated(2000, a.put(step[0], 20)))
-		a.mustDo(dated(2000, deleteFile(step[1], nil)))
+	for _, step := range [][2]string{{"/m/step2", "/m/step1"}, {"/m/step3", "/m/step2"}, {"/m/step4", "/m/step3"}} {
+		a.mustDo(dated(int64(a.index)*1000, a.put(step[0], 20)))
+		a.mustDo(dated(int64(a.index)*1000, deleteFile(step[1], nil)))
 		assert.Empty(t, a.deletions().Entries, "the other cluster would have no checkpoint")
 	}
 	ship(a, b)
-	assert.Equal(t, []string{"/m/step3=20"}, b.filesAndConflicts())
+	assert.Equal(t, []string{"/m/step4=20"}, b.filesAndConflicts())
 }
 
 func TestLink_TwoMovesArriveAsOneAndNeedNoQuota(t *testing.T) {
@@ -291,4 +291,47 @@ func TestLink_FetchesAFileAgainWhoseOnlyCopyIsDamaged(t *testing.T) {
 	}}})
 	assert.Equal(t, b.index, b.fresh(0).Site.DamagedAt, "which starts a walk")
 	assert.EqualValues(t, messages.LinkVerdict_LINK_SEND, b.mustDo(offer(page.Entries...)).Verdicts[0])
+}
+
+func TestLink_TheDeletionsOfARollbackWaitForItsFiles(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(versioning("/m/", enabled))
+	old := a.mustDo(a.put("/m/z", 10)).Version
+	a.mustDo(moveFile("/m/z", "/m/a", false))
+	ship(a, b)
+	a.mustDo(rollBack(&messages.ChangeVersion_Step{Path: "/m/a"}, &messages.ChangeVersion_Step{Path: "/m/z", VersionId: old}))
+	assert.Empty(t, a.deletions().Entries)
+}
+
+func TestLink_SwappedNamesSendNoContent(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/x", bodies(70)...))
+	a.mustDo(a.put("/m/y", bodies(80)...))
+	ship(a, b)
+	for _, move := range [][2]string{{"/m/x", "/m/t"}, {"/m/y", "/m/x"}, {"/m/t", "/m/y"}} {
+		a.mustDo(moveFile(move[0], move[1], false))
+	}
+	assert.Empty(t, ship(a, b))
+	assert.Equal(t, []string{"/m/x=800", "/m/y=700"}, b.filesAndConflicts())
+}
+
+func TestLink_TagsMakeNoVersionAndUndoNoWrite(t *testing.T) {
+	a, b := linkedRigs(t, true)
+	b.mustDo(versioning("/m/", enabled))
+	a.mustDo(dated(1000, a.put("/m/f", 10)))
+	ship(a, b)
+	tag := func(unixMs int64, value string) {
+		cmd := changeVersion(messages.ChangeVersion_SET_META, "/m/f", 0)
+		cmd.GetChangeVersion().MetaName, cmd.GetChangeVersion().MetaValue = "/tags", value
+		a.mustDo(dated(unixMs, cmd))
+		ship(a, b)
+	}
+	b.limit(10)
+	tag(2000, "k=1")
+	assert.Equal(t, []string{"/m/f=10"}, b.versions())
+	assert.Equal(t, "k=1", b.c.Version("default", "/m/f", 0).Meta["/tags"])
+	b.limit(100)
+	b.mustDo(dated(3000, b.put("/m/f", 20)))
+	tag(4000, "k=2")
+	assert.Equal(t, []string{"/m/f=20"}, b.filesAndConflicts())
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/messages"
@@ -83,7 +84,7 @@ func (c *Catalog) freedBy(tenant, path string, current *messages.FileRow) int64 
 
 // sameContent reports whether a write only moves the current file to another tier.
 func sameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
-	return file.Conditions.GetSameContent() && current != nil &&
+	return (file.Conditions.GetSameContent() || link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs)) && current != nil &&
 		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
 }
 

@@ -82,6 +82,18 @@ func HasContent(local *messages.FileRow, incoming *messages.LinkEntry) bool {
 	return content != 0 && content == incoming.Stamp.GetContent() && sameChecksum(local, incoming.Row)
 }
 
+// SameVersion reports whether a file with this stamp and time differs from a local one only in tier or tags.
+func SameVersion(local *messages.FileRow, stamp *messages.LinkStamp, modifiedUnixMs int64) bool {
+	return stamp.GetContent() != 0 && stamp.Content == local.GetLinkStamp().GetContent() && modifiedUnixMs == local.ModifiedUnixMs
+}
+
+// Overtaken reports whether a file is being deleted that the link was too slow to send. p is its pending row, or nil. A
+// small file that is deleted within two seconds is taken for a temporary one.
+func Overtaken(p *messages.LinkPending, unixMs int64) bool {
+	return p != nil && p.Queue <= messages.LinkQueue_LINK_HUGE &&
+		(p.Queue != messages.LinkQueue_LINK_FRESH || p.Bytes > 1<<20 || unixMs-p.SinceUnixMs > 2000)
+}
+
 func sameChecksum(a, b *messages.FileRow) bool {
 	return a != nil && b != nil && a.SizeBytes == b.SizeBytes && a.Crc32C == b.Crc32C
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/transfer"
 	"tiercel/httpapi/api"
 )
@@ -52,6 +53,9 @@ in the order in which they were stored; after an interruption, repeat the comman
 				return a.printRollback(steps, &r, "would change")
 			}
 			if done, err := transfer.Rollback(c.Context(), conn, steps); err != nil {
+				if model.CodeOf(err) == model.CodeQuotaExceeded {
+					a.complain("restored files count again for the quota; raise it, or free room with 'tiercel versioning rm'")
+				}
 				if done > 0 {
 					a.complain(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s", done, len(steps), to.At))
 				}
@@ -63,7 +67,7 @@ in the order in which they were stored; after an interruption, repeat the comman
 	r.addTo(cmd.Flags())
 	aboutFiles(cmd.Flags())
 	past.addTo(cmd.Flags())
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would change")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would change; the quota is not checked")
 	return cmd
 }
 

@@ -78,7 +78,15 @@ func (c *content) defaultSum() string { return base64.StdEncoding.EncodeToString
 
 // into makes the content the body of a write.
 func (c *content) into(req *model.PutRequest) *model.PutRequest {
-	req.Body, req.Digest, req.Late = endOnce(c.body), c.md5, c.late
+	left := req.Size
+	sized := readFunc(func(p []byte) (int, error) {
+		n, err := c.body.Read(p)
+		if left -= int64(n); req.Size >= 0 && (left < 0 || left > 0 && err == io.EOF) {
+			return 0, s3err.GetAPIError(s3err.ErrContentLengthMismatch)
+		}
+		return n, err
+	})
+	req.Body, req.Digest, req.Late = endOnce(sized), c.md5, c.late
 	return req
 }
 
