@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -73,7 +74,7 @@ func TestLinkCalls_ATokenReachesOnlyItsTenantAndChangesAreAudited(t *testing.T) 
 }
 
 func TestLinkCalls_AreBoundedAndHeartbeatsDoNotWaitForContent(t *testing.T) {
-	w := inMemory(t, Config{Links: &fakeLinks{}})
+	w := overTCP(t, Config{Links: &fakeLinks{}})
 	pieces := &messages.LinkPieces{Pieces: []*messages.LinkPiece{{}, {Body: pattern(1 << 20)}}}
 	store, answer := framed(&messages.LinkCall{Kind: &messages.LinkCall_Store{Store: pieces}}), &messages.LinkAnswer{}
 	require.NoError(t, messages.DecodeLink(w.callLink("", store).body, answer, func(int64) error { return nil }))
@@ -83,7 +84,8 @@ func TestLinkCalls_AreBoundedAndHeartbeatsDoNotWaitForContent(t *testing.T) {
 	for _, body := range [][]byte{nil, {1, 255}, {0, 0}, store[:len(store)-1], swelling} {
 		wantError(t, w.callLink("", body), 400, "invalid_argument")
 	}
-	wantError(t, w.callLink("", make([]byte, messages.MaxLinkBytes+1)), 413, "too_large")
+	head := fmt.Sprintf("POST %s/cluster/link-calls HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", basePath, messages.MaxLinkBytes+1)
+	wantError(t, w.raw(head+string(pattern(9<<10))), 413, "too_large") // before the rest is sent
 	require.Eventually(t, func() bool { return len(w.server.linkTurns) == 0 && w.server.batches.held.Load() == 0 },
 		time.Minute, time.Millisecond, "memory is given back")
 

@@ -65,7 +65,7 @@ func TestCompletion_OffersWhatTheServerKnows(t *testing.T) {
 func TestCompletion_KnowsTheWordsOfFlagsAndAsksNobody(t *testing.T) {
 	c := newCLI(t)
 	for line, want := range map[string]string{
-		"token create --role ": "read-only read-write admin", "dev --license-level ": "free standard professional enterprise",
+		"token create --role ": "read-only read-write admin link", "dev --license-level ": "free standard professional enterprise",
 		"license issue --level ": "free standard professional enterprise", "tier set 1 --disk ": "any nvme ssd hdd default",
 		"bench put ": "get mixed delete",
 	} {
