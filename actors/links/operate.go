@@ -26,7 +26,11 @@ func (s *Service) Plan(ctx context.Context, asked *messages.LinkRow) (*messages.
 		return nil, err
 	}
 	for _, other := range others {
-		if scope := other.Link.Scope; scope.Name == row.Scope.Name || link.Overlap(scope, row.Scope) {
+		scope := other.Link.Scope
+		if scope.Name == row.Scope.Name && sameLink(other.Link, row) {
+			continue // Add accepts it again
+		}
+		if scope.Name == row.Scope.Name || link.Overlap(scope, row.Scope) {
 			return nil, conflict("the other cluster answers, but the link %s has this name or covers some of these files already", scope.Name)
 		}
 	}
