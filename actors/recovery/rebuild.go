@@ -28,7 +28,7 @@ type rebuilding struct {
 
 func (r *rebuilding) apply(cmd *messages.Command) (*messages.CommandResult, error) {
 	cmd.ProposedUnixMs = r.now
-	res, err := r.base.cat.Apply(r.index, cmd)
+	res, err := r.base.cat.ApplyFound(r.index, cmd)
 	r.index++
 	return res, err
 }
@@ -148,6 +148,9 @@ func (r *rebuilding) keepRecords() error {
 			if beyond := row.State == messages.VolumeState_SEALED && at.Offset+at.RecordBytes > row.SealedEnd; beyond {
 				return nil // the volume was sealed before this record, so its write was never acknowledged
 			}
+			if best.state.Generation < row.Generation && at.Offset >= row.GenerationStart {
+				return nil // the volume was reopened before this record, so its write was never acknowledged
+			}
 			failed = r.keep(id, copies, rec, at)
 			return failed
 		})
@@ -216,7 +219,7 @@ func (r *rebuilding) kept(f Found, res *messages.CommandResult, err error) error
 		return err
 	}
 	if err := r.refusedBy(res); err != nil {
-		f.Reason, f.Refused = text(err), true
+		f.Reason, f.Refused, f.OverQuota = text(err), true, model.CodeOf(err) == model.CodeQuotaExceeded
 		r.report.NotFound = append(r.report.NotFound, f)
 		return nil
 	}

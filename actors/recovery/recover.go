@@ -81,6 +81,8 @@ type Found struct {
 	Reason   string `json:"reason,omitempty"` // why it could not be kept
 	// Refused is true if the content is intact, but the catalog refuses it.
 	Refused bool `json:"refused,omitempty"`
+	// OverQuota is true if the tenant's limit is why it is refused.
+	OverQuota bool `json:"over_quota,omitempty"`
 }
 
 // DirReport describes one directory after the recovery.
@@ -168,10 +170,14 @@ func leftOut(report *Report) error {
 	if count == 0 {
 		return nil
 	}
+	advice := "To recover without them, add --leave-out"
+	if first.OverQuota {
+		advice = "Remove the limit with --no-quota " + first.Tenant +
+			" (set it again afterwards: a limit below the usage is allowed), or leave them out with --leave-out"
+	}
 	return model.Errorf(model.CodeConflict, op,
-		"nothing was changed: %d found pieces of content would not be kept, such as %s of tenant %s: %s. "+
-			"Take a limit in the way off with --no-quota %s (set it again afterwards: a limit below the usage is allowed), or leave them out with --leave-out",
-		count, first.Original, first.Tenant, first.Reason, first.Tenant)
+		"nothing was changed: %d found pieces of content would not be kept, such as %s of tenant %s: %s. %s",
+		count, first.Original, first.Tenant, first.Reason, advice)
 }
 
 // nextGeneration returns a generation that none of the directories has seen.

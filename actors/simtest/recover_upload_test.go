@@ -121,3 +121,24 @@ func TestStory_ABackupOfASingleNodeIsOlderThanItsRestarts(t *testing.T) {
 	p.requireAll(want)
 	assert.Empty(t, p.value("/models/later"))
 }
+
+func TestStory_ARecoveryKeepsWhatWasWrittenBeforeAVolumeWasReopened(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 1110, Nodes: 1, ArchiveEvery: 20 * time.Second})
+	require.Nil(t, p.put("/models/a", "a", nil).Error)
+	p.journaled()
+	for _, path := range []string{"/models/b", "/models/c"} {
+		require.Nil(t, p.put(path, "value of "+path, nil).Error)
+		p.host.node.Crash(false)
+		p.waitReady()
+	}
+	p.story.loseTheLog(t, false)
+	report, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+	require.NoError(t, err)
+	require.Len(t, report.Found, 2)
+	p.comeBack(p.host)
+	for _, found := range report.Found {
+		assert.Equal(t, "value of "+found.Original, p.value(found.Path))
+	}
+	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute))
+	assert.Empty(t, p.story.bad)
+}

@@ -14,6 +14,7 @@ type Catalog struct {
 	applied uint64
 	halted  error
 	batch   bool
+	found   bool   // during ApplyFound
 	knows   uint32 // newest cluster version of this program
 
 	cluster  *messages.ClusterRow // never changed in place; nil before bootstrap

@@ -230,3 +230,18 @@ func (c *Catalog) Uploads() (out []OpenUpload) {
 	}
 	return out
 }
+
+// ApplyFound is Apply for a command whose records a recovery has just read from disk. They may lie before the point
+// where their volume was last reopened. Apply refuses those, because a late commit could name bytes that were lost.
+func (c *Catalog) ApplyFound(index uint64, cmd *messages.Command) (*messages.CommandResult, error) {
+	c.found = true
+	defer func() { c.found = false }()
+	return c.Apply(index, cmd)
+}
+
+// beforeReopening reports whether an extent lies in what a volume of this tier has kept of its earlier generations.
+func beforeReopening(row *messages.VolumeRow, e *messages.Extent, tier uint32) bool {
+	end := e.Offset + e.RecordBytes
+	kept := row.State == messages.VolumeState_OPEN || row.State == messages.VolumeState_SEALED && end <= row.SealedEnd
+	return kept && row.Tier == tier && e.Generation <= row.Generation && end <= row.GenerationStart
+}
