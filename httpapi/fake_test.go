@@ -21,6 +21,7 @@ type fakeGateway struct {
 	contents    map[uint64][]byte    // by volume: one per version
 	version     uint64
 	extentBytes int
+	remote      bool // all content is on other nodes
 	now         time.Time
 	backup      fakeBackup
 
@@ -184,6 +185,8 @@ func (g *fakeGateway) ReadExtent(_ context.Context, e *messages.Extent, from, to
 	}
 	return append(dst, content[e.Offset+from:e.Offset+to]...), nil
 }
+
+func (g *fakeGateway) Remote(*messages.Extent) bool { return g.remote }
 
 func (g *fakeGateway) Delete(_ context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error) {
 	if g.onDelete != nil {

@@ -27,6 +27,8 @@ type Gateway interface {
 	// ReadExtent appends the verified content bytes [from, to) of e to dst. A
 	// volume that was dropped is not_found: the caller resolves the version again.
 	ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error)
+	// Remote reports whether e has to be read from other nodes.
+	Remote(e *messages.Extent) bool
 	// Delete removes a file if cond holds; a nil cond always does.
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 	// List returns one page in byte order.

@@ -109,9 +109,13 @@ func (f *source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 
 // readAll appends the whole content to dst.
 func (f *source) readAll(ctx context.Context, dst []byte) ([]byte, error) {
-	size := int64(f.row.SizeBytes)
-	for offset := int64(0); offset < size; {
-		out, err := f.read(ctx, offset, size, size, dst)
+	return f.readSpan(ctx, span{0, int64(f.row.SizeBytes)}, dst)
+}
+
+// readSpan appends a range of the content to dst.
+func (f *source) readSpan(ctx context.Context, s span, dst []byte) ([]byte, error) {
+	for offset := s.from; offset < s.to; {
+		out, err := f.read(ctx, offset, s.to, s.bytes(), dst)
 		if err != nil {
 			return dst, err
 		}

@@ -43,8 +43,9 @@ type stream struct {
 	first    []byte // the piece that was read ahead, to be sent after its head
 	buf      *[]byte
 	large    bool
-	rest     []byte // of the chunk that Read is in
-	left     int64  // bytes of the response still to come
+	ahead    []*fetch // the next pieces of the first segment, in order
+	rest     []byte   // of the chunk that Read is in
+	left     int64    // bytes of the response still to come
 
 	route  *route
 	status int
@@ -99,8 +100,11 @@ func (st *stream) acquire() {
 	}
 }
 
-// giveBack returns the buffer.
+// giveBack returns the buffers.
 func (st *stream) giveBack() {
+	for _, f := range st.ahead {
+		st.s.endFetch(f)
+	}
 	st.s.streams.Add(-1)
 	if st.large {
 		largePieces.Put(st.buf)
@@ -132,9 +136,7 @@ func (st *stream) next() ([]byte, error) {
 			seg.from += int64(len(piece))
 			return piece, nil
 		case seg.from < seg.to:
-			ctx, cancel := context.WithTimeout(st.s.base, st.s.cfg.RequestTimeout)
-			piece, err := st.src.read(ctx, seg.from, seg.to, int64(cap(*st.buf)), (*st.buf)[:0])
-			cancel()
+			piece, err := st.readPiece(seg.span)
 			if err != nil {
 				return nil, err
 			}

@@ -11658,6 +11658,7 @@ type SnapshotTaken struct {
 	Error         *Error                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	ConfState     []byte                 `protobuf:"bytes,5,opt,name=conf_state,json=confState,proto3" json:"conf_state,omitempty"`
+	Rows          uint64                 `protobuf:"varint,6,opt,name=rows,proto3" json:"rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11718,6 +11719,13 @@ func (x *SnapshotTaken) GetConfState() []byte {
 		return x.ConfState
 	}
 	return nil
+}
+
+func (x *SnapshotTaken) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
 }
 
 // Log -> node actor. leading is false as soon as the quorum has been out of contact for
@@ -15521,13 +15529,14 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\bsnapshot\x18\x04 \x01(\x04R\bsnapshot\",\n" +
 	"\rAttachCatalog\x12\x1b\n" +
 	"\tlog_first\x18\x01 \x01(\x04R\blogFirst\"\x0e\n" +
-	"\fTakeSnapshot\"\x81\x01\n" +
+	"\fTakeSnapshot\"\x95\x01\n" +
 	"\rSnapshotTaken\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12'\n" +
 	"\x05error\x18\x03 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
-	"conf_state\x18\x05 \x01(\fR\tconfState\"\x83\x01\n" +
+	"conf_state\x18\x05 \x01(\fR\tconfState\x12\x12\n" +
+	"\x04rows\x18\x06 \x01(\x04R\x04rows\"\x83\x01\n" +
 	"\x11LeadershipChanged\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +

@@ -93,6 +93,7 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 	s.walk.Close()
 	c.snap = nil
 	reply := &messages.SnapshotTaken{Index: s.meta.Index, Term: s.meta.Term, ConfState: s.meta.Conf, Error: messages.FromError(err)}
+	reply.Rows = uint64(c.ix.Len())
 	if err == nil {
 		c.meta = s.meta
 		fs, log := ctx.Runtime().FS(), ctx.Log()

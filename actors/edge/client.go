@@ -15,7 +15,8 @@ import (
 	"tiercel/store/volume"
 )
 
-// Asker sends a request to an actor and waits for the reply that names it.
+// Asker sends a request to an actor and waits for the reply that names it. It gives up when ctx ends, or soon
+// after the budget in the request's header.
 type Asker interface {
 	Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error)
 }
@@ -47,29 +48,20 @@ func New(cfg Config) *Client { return &Client{cfg: cfg, credit: newCredit(cfg.Bo
 // Ready reports whether the node can serve, and why not.
 func (c *Client) Ready() (bool, string) { return c.cfg.Ready() }
 
-const stepMargin = time.Second
-
 // ask sends a request to the gateway, waits for one step's time, and returns the reply. An error in the reply is not
 // looked at: see consult.
 func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (R, error) {
 	var none R
-	budget := c.cfg.StepTimeout
-	// The gateway answers within the budget, but checks it only now and then: hence the margin. If the caller's deadline is
-	// near enough, no further timer is needed.
-	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > 2*budget+stepMargin {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, budget+stepMargin)
-		defer cancel()
-	}
-	msg.GetHeader().BudgetMs = budget.Milliseconds()
+	msg.GetHeader().BudgetMs = c.cfg.StepTimeout.Milliseconds()
 	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Gateway, msg)
-	for err != nil && noActor(err) && ctx.Err() == nil {
+	for waited := time.Duration(0); err != nil && noActor(err) && waited < c.cfg.StepTimeout; waited += noActorPause {
 		// The node has not been admitted yet, or its gateway is being restarted.
 		select {
 		case <-time.After(noActorPause):
 		case <-ctx.Done():
 			return none, err
 		}
+		msg.GetHeader().BudgetMs = max(1, (c.cfg.StepTimeout - waited).Milliseconds())
 		reply, err = c.cfg.Asker.Ask(ctx, c.cfg.Gateway, msg)
 	}
 	if err != nil {

@@ -12,9 +12,7 @@ import (
 
 // licensed caches the cluster's licence for checkTier. If it allows a tier that the present licence does not, the log
 // refuses the write. If it denies a tier, the present licence is read before the write is refused.
-type licensed struct{ seen atomic.Pointer[seenLicense] }
-
-type seenLicense struct{ row *messages.LicenseRow }
+type licensed = atomic.Pointer[messages.LicenseRow]
 
 // licensePatience limits the wait for the licence before a write. Without an answer the write continues, and the log
 // checks it.
@@ -22,10 +20,7 @@ const licensePatience = 2 * time.Second
 
 // checkTier returns an error if a tier is requested by name and not licensed, so that its body need not be read.
 func (c *Client) checkTier(ctx context.Context, t model.Tier) error {
-	if !t.Valid() || license.Of(nil).DenyTier(t) == nil {
-		return nil
-	}
-	if known := c.licensed.seen.Load(); known != nil && license.Of(known.row).DenyTier(t) == nil {
+	if !t.Valid() || license.Of(c.licensed.Load()).DenyTier(t) == nil {
 		return nil
 	}
 	return c.checkTierNow(ctx, t)
@@ -42,7 +37,7 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	if err != nil || now.Unchecked || now.Cluster == nil {
 		return nil
 	}
-	c.licensed.seen.Store(&seenLicense{now.Cluster.License})
+	c.licensed.Store(now.Cluster.License)
 	return license.Of(now.Cluster.License).DenyTier(t).Err("put")
 }
 

@@ -22,6 +22,8 @@ type holders struct {
 	mu   sync.Mutex
 	rows map[uint64]held
 	away map[string]bool // nodes that were unreachable or gone in the newest reply about them
+	// silent has the nodes that did not answer a read, with the number of reads that still ask them last.
+	silent map[string]int
 }
 
 // held is what a reader needs to know of a volume.
@@ -73,6 +75,44 @@ func (h *holders) isAway(node string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.away[node]
+}
+
+// silentReads is how many reads ask a member last after it did not answer. Minutes pass until it counts as away.
+const silentReads = 256
+
+func (h *holders) wasSilent(node string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.silent == nil {
+		h.silent = make(map[string]int)
+	}
+	h.silent[node] = silentReads
+}
+
+// stripeBytes of an extent are read from one member, the next ones from the next member.
+const stripeBytes = 1 << 20
+
+// order returns the order in which a read that begins at byte from of an extent asks the nodes.
+func (h *holders) order(nodes []string, from uint64) []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var first, last []string
+	for i := range nodes {
+		node := nodes[(i+int(from/stripeBytes))%len(nodes)]
+		if h.silent[node] > 0 {
+			h.silent[node]--
+			last = append(last, node)
+		} else {
+			first = append(first, node)
+		}
+	}
+	return append(first, last...)
+}
+
+// Remote reports whether an extent has to be read from other nodes.
+func (c *Client) Remote(e *messages.Extent) bool {
+	members := c.holders.of(e.Volume).members
+	return len(members) > 0 && !slices.Contains(members, c.cfg.Node)
 }
 
 func (h *holders) of(volume uint64) held {
@@ -159,6 +199,7 @@ func (c *Client) readMembers(ctx context.Context, known held, e *messages.Extent
 			here = append(here, node)
 		}
 	}
+	here = c.holders.order(here, from)
 	for _, round := range []struct {
 		nodes    []string
 		patience time.Duration
@@ -168,7 +209,9 @@ func (c *Client) readMembers(ctx context.Context, known held, e *messages.Extent
 			if err == nil || ctx.Err() != nil {
 				return out, err
 			}
-			failed[node] = err
+			if failed[node] = err; errors.Is(err, context.DeadlineExceeded) {
+				c.holders.wasSilent(node)
+			}
 		}
 	}
 	return dst, unreadable(e, members, failed)

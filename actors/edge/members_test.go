@@ -82,3 +82,36 @@ func TestUnreadable_IsCorruptOnlyWhenEveryCopyIsDamaged(t *testing.T) {
 		assert.Contains(t, err.Error(), c.said)
 	}
 }
+
+// askedMembers records which workers are asked. The one named silent never answers.
+type askedMembers struct {
+	silent string
+	asked  []string
+}
+
+func (a *askedMembers) Ask(_ context.Context, to *actor.PID, _ messages.Headed) (proto.Message, error) {
+	if a.asked = append(a.asked, to.Address); to.Address == a.silent {
+		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer: %w", context.DeadlineExceeded)
+	}
+	return &messages.ReadExtentReply{Body: []byte("x")}, nil
+}
+
+func TestReadExtent_MembersTakeTurnsAndASilentOneDelaysOnlyOnePiece(t *testing.T) {
+	for silent, want := range map[string][]string{
+		"":  {"a", "b", "c", "a", "b", "c"},
+		"b": {"a", "b", "c", "c", "a", "c", "c"},
+	} {
+		workers := &askedMembers{silent: silent}
+		c := New(Config{Asker: workers, Node: "edge",
+			Worker: func(node model.NodeID) *actor.PID { return actor.NewPID(string(node), "worker") }})
+		members := []*messages.VolumeMember{{Node: "a"}, {Node: "b"}, {Node: "c"}}
+		c.holders.learn([]*messages.VolumeRow{{Id: 3, Members: members}}, nil)
+		e := &messages.Extent{Volume: 3, BodyBytes: model.MaxExtentBytes}
+		require.True(t, c.Remote(e))
+		for i := range uint64(6) {
+			_, err := c.ReadExtent(t.Context(), e, i*stripeBytes, i*stripeBytes+1, nil)
+			require.NoError(t, err)
+		}
+		assert.Equal(t, want, workers.asked)
+	}
+}

@@ -67,9 +67,10 @@ func (g *Gateway) forgetVolume(ctx *runtime.Context, o *op) {
 }
 
 func (g *Gateway) flushBegin(ctx *runtime.Context) {
-	if len(g.begin) == 0 || g.beginReq != 0 || !g.serving() {
+	if len(g.begin) == 0 || g.beginReq != 0 || !g.serving() || g.gathers(ctx) {
 		return
 	}
+	g.stopGathering()
 	m := &messages.Begin{Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.begin), maxBeginItems))}
 	rest, pathBytes := g.begin[:0], 0
 	for _, o := range g.begin {
@@ -82,6 +83,7 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 		}
 		g.resolveTier(o)
 		g.to(ctx, o, beginning)
+		o.began = o.since
 		m.Items = append(m.Items, &messages.BeginItem{
 			Item: o.id, Tier: o.file.Tier, Bytes: uint64(len(o.body)), Tenant: o.file.Tenant, Avoid: o.avoid,
 			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch, ReserveOnly: o.opening,

@@ -7,6 +7,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -72,6 +73,10 @@ type Gateway struct {
 	beginAt  time.Time
 	beginReq uint64
 
+	described   describedVolume
+	grouping    pace.Grouping
+	gatherTimer runtime.Timer // nil unless a group waits for more writes
+
 	uploads  map[uint64]*upload
 	reads    reads
 	watched  map[string]uint64 // volume by the path of its actor that is watched
@@ -134,6 +139,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onPrimaryGone(ctx, m)
 	case retryBegin:
 		g.onRetryBegin(ctx)
+	case gatherDue:
+		g.onGatherDue(ctx)
 	case sweepDue:
 		g.onSweep(ctx)
 	case messages.Headed:

@@ -31,8 +31,10 @@ type op struct {
 
 	file    *messages.FileAttributes
 	body    []byte
-	content bool   // has a body to append, even an empty one
-	volume  uint64 // granted
+	content bool      // has a body to append, even an empty one
+	small   bool      // a small put that came alone: it may wait for others
+	began   time.Time // when it last asked for a volume
+	volume  uint64    // granted
 	avoid   []uint64
 	appends int // times the body was handed to a volume
 	extent  *messages.Extent
@@ -96,6 +98,9 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	o.deadline = ctx.Now().Add(g.budget(h))
 	g.ops[o.id] = o
 	g.held += int64(len(o.body))
+	if o.small {
+		g.grouping.Arrived()
+	}
 	for _, lane := range o.lanes {
 		g.lanes[lane] = append(g.lanes[lane], o)
 	}
@@ -137,6 +142,9 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 	g.held -= int64(len(o.body))
 	o.body = nil // lists that have not noticed yet must not keep it
 	g.unreserve(ctx, o, result)
+	if o.small {
+		g.grouping.Ended(ctx.Now().Sub(o.began))
+	}
 	if o.sequence != 0 {
 		g.window.done(o.sequence)
 	}
@@ -178,6 +186,7 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 	if g.master != nil && g.master.Ready && g.session == 0 {
 		g.openSession(ctx)
 	}
+	g.grouping.Age()
 	g.sweepReads(ctx, now)
 	g.sweepForwards(ctx, now)
 	g.sweepUploads(ctx, now)

@@ -20,6 +20,7 @@ func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 		replyPut(g, ctx, o, nil, err)
 		return
 	}
+	o.small = len(o.body) <= smallWriteBytes
 	g.admit(ctx, m.Header, o)
 }
 
@@ -115,6 +116,11 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 // volumeOf describes the volume that holds the content of a write, as it was when that
 // became durable.
 func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
+	// The writes of one group commit share the row.
+	if last := &g.described; last.master == g.master && last.row.GetId() == o.volume &&
+		last.row.GetGeneration() == o.extent.Generation && slices.Equal(last.members, o.members) && slices.Equal(last.durableOn, o.durableOn) {
+		return last.row
+	}
 	v := &messages.VolumeRow{Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN}
 	if !license.Of(g.master.GetCluster().GetLicense()).Replicates(model.Tier(o.file.Tier)) && len(o.members) == 1 {
 		v.LicensedCopies = 1 // as its row has it
@@ -122,7 +128,15 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	for _, node := range o.members {
 		v.Members = append(v.Members, &messages.VolumeMember{Node: node, Verified: slices.Contains(o.durableOn, node)})
 	}
+	g.described = describedVolume{row: v, master: g.master, members: o.members, durableOn: o.durableOn}
 	return v
+}
+
+// describedVolume is the newest result of volumeOf, with what it was made of.
+type describedVolume struct {
+	row                *messages.VolumeRow
+	master             *messages.MasterReady
+	members, durableOn []string
 }
 
 func (g *Gateway) onDelete(ctx *runtime.Context, m *messages.Delete) {

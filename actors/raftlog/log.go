@@ -81,6 +81,7 @@ type Log struct {
 
 	conf            *raftpb.ConfState
 	changing        uint64 // index of the newest configuration change
+	snapshotRows    uint64 // of the catalog at its newest snapshot; 0 before the first since the start
 	bytesSinceSnap  int64
 	snapshotting    bool
 	previous        uint64       // index of the snapshot before the newest

@@ -20,7 +20,7 @@ type truncated struct{ err error }
 
 // maybeSnapshot makes the catalog take a snapshot if the log has grown enough, or if a follower needs a newer one.
 func (l *Log) maybeSnapshot(ctx *runtime.Context) {
-	if l.snapshotting || !l.attached || l.node == nil || l.bytesSinceSnap < l.cfg.SnapshotEveryBytes && !l.storage.wanted {
+	if l.snapshotting || !l.attached || l.node == nil || l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted {
 		return
 	}
 	if l.applied <= l.storage.newest.GetIndex() {
@@ -29,6 +29,15 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 	l.snapshotting, l.storage.wanted = true, false
 	l.bytesSinceSnap = 0
 	ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.TakeSnapshot{})
+}
+
+// rowsPerInterval is the largest catalog that gets a snapshot after each SnapshotEveryBytes of log.
+const rowsPerInterval = 2_000_000
+
+// snapshotEvery returns the bytes of log between two snapshots. A snapshot writes the whole catalog, so the distance
+// grows with the catalog. Otherwise each write would cost more, the more files there are.
+func (l *Log) snapshotEvery() int64 {
+	return l.cfg.SnapshotEveryBytes * int64(1+l.snapshotRows/rowsPerInterval)
 }
 
 // onSnapshotTaken truncates the log below the previous snapshot, not below the new one. If the new one becomes
@@ -48,6 +57,7 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 		ctx.Log().Error("the catalog could not take a snapshot; the log stays as it is, and another one will be taken", "error", err)
 		return
 	}
+	l.snapshotRows = m.Rows
 	below := l.previous
 	l.previous = m.Index
 	if m.Index > l.storage.newest.GetIndex() {

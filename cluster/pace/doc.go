@@ -1,9 +1,8 @@
-// Package pace says when background bytes may flow: a token bucket, pure, with the
-// time passed in, whose rate changes at any time; how large the pieces are; and how
-// much of a rate is left while users keep the disk busy.
+// Package pace decides how long work waits. Bucket is the token bucket that limits background bytes, for a node
+// (actors/worker) and for the cluster (actors/master/repair). Grouping delays small writes until they fill a group
+// commit (actors/gateway).
 //
-// It owns no clock, timer or queue: whoever takes waits as long as it is told. The
-// same bucket limits a node (actors/worker) and the cluster (actors/master/repair).
+// It has no clock, timer or queue: the caller passes the time in, and does the waiting.
 //
 // Invariant: what is granted within any time T is at most rate×T plus the larger of
 // the burst and one taking.

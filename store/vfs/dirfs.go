@@ -276,6 +276,27 @@ type dirFile struct {
 	opened fs.FileInfo // which file it is, not how it stands
 }
 
+// A write of at least writebackFrom bytes is handed to the disk at once, in pieces of writebackBytes.
+const writebackFrom, writebackBytes = 256 << 10, 1 << 20
+
+// WriteAt implements File. The disk works on the first pieces of a large write while the rest is copied, so the next
+// Sync has less to do, and holds up the syncs of other files for less long.
+func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
+	if len(p) < writebackFrom {
+		return f.File.WriteAt(p, offset)
+	}
+	conn, err := f.SyscallConn()
+	for err == nil && written < len(p) {
+		var n int
+		at := offset + int64(written)
+		n, err = f.File.WriteAt(p[written:min(len(p), written+writebackBytes)], at)
+		if written += n; err == nil {
+			err = conn.Control(func(fd uintptr) { startWriteback(int(fd), at, int64(n)) })
+		}
+	}
+	return written, err
+}
+
 // Sync implements File with fdatasync, which flushes contents and size.
 func (f dirFile) Sync() error {
 	conn, err := f.SyscallConn()

@@ -6,3 +6,6 @@ import "golang.org/x/sys/unix"
 
 // fdatasync where there is none: the whole fsync.
 func fdatasync(fd int) error { return unix.Fsync(fd) }
+
+// startWriteback does nothing: only Linux has a call for it.
+func startWriteback(int, int64, int64) {}

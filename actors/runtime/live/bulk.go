@@ -9,6 +9,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/experimental"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -21,12 +23,23 @@ import (
 // port, so the same TLS and the same limits.
 const (
 	bulkMethod      = "/tiercel.v1.Bulk/Carry"
-	bulkWindowBytes = 4 << 20 // of HTTP/2 flow control, per stream
+	bulkWindowBytes = 4 << 20   // of HTTP/2 flow control, per stream
+	bulkWriteBytes  = 256 << 10 // of one write to the socket
 	// bulkQueueBytes may wait for one peer; what is sent beyond is dropped.
 	bulkQueueBytes = 128 << 20
 	// bulkSendTimeout ends a stream on which nothing moves.
 	bulkSendTimeout = 20 * time.Second
 )
+
+// gRPC clears a whole buffer before each use, and by default has none between 32 KiB and 1 MiB: the size of most group
+// commits. Its pool can be replaced only at the start of the program.
+func init() {
+	pool, err := mem.NewBinaryTieredBufferPool(8, 12, 14, 15, 16, 17, 18, 19, 20, 21, 22)
+	if err != nil {
+		panic(err) // the sizes are constants
+	}
+	experimental.SetDefaultBufferPool(pool)
+}
 
 // bulks are the lanes by address.
 type bulks struct {
@@ -161,7 +174,8 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	if f == nil {
 		return ctx.Err()
 	}
-	conn, err := grpc.NewClient(l.address, append(l.node.plainDialOptions(), grpc.WithInitialWindowSize(bulkWindowBytes))...)
+	conn, err := grpc.NewClient(l.address, append(l.node.plainDialOptions(),
+		grpc.WithInitialWindowSize(bulkWindowBytes), grpc.WithWriteBufferSize(bulkWriteBytes))...)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,12 @@
 package live
 
 import (
+	"cmp"
 	"context"
+	goruntime "runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
@@ -23,11 +26,14 @@ type Edge struct {
 	shards [edgeShards]edgeShard
 	idle   sync.Pool // of *question
 	late   atomic.Uint64
+	outbox outbox
 }
 
 const (
 	edgePath   = "edge"
 	edgeShards = 64 // a power of two
+	// budgetMargin is added to the budget of a question, because actors check their deadlines only now and then.
+	budgetMargin = time.Second
 )
 
 type edgeShard struct {
@@ -38,7 +44,10 @@ type edgeShard struct {
 
 // question is one Ask under way. Whoever removes it from its shard, and nobody
 // else, may send to answer.
-type question struct{ answer chan answer }
+type question struct {
+	answer chan answer
+	timer  *time.Timer
+}
 
 type answer struct {
 	reply proto.Message
@@ -46,7 +55,7 @@ type answer struct {
 }
 
 func newEdge(n *Node) *Edge {
-	e := &Edge{node: n, idle: sync.Pool{New: func() any { return &question{answer: make(chan answer, 1)} }}}
+	e := &Edge{node: n, idle: sync.Pool{New: newQuestion}}
 	for i := range e.shards {
 		e.shards[i].pending = make(map[uint64]*question)
 	}
@@ -72,7 +81,7 @@ const NoActor = "no_actor"
 // same request id, which Ask draws and writes into msg's header; msg belongs to
 // the receiver from then on. Errors: invalid_argument when msg has no header,
 // unavailable when there is no such actor on this node or the node is stopping,
-// deadline_exceeded when ctx ends first; the request may still have taken effect.
+// deadline_exceeded when ctx or the budget in msg's header ends first; the request may still have taken effect.
 func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
 	const op = "ask an actor"
 	header := msg.GetHeader()
@@ -89,20 +98,66 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 	shard.mu.Lock()
 	shard.pending[id] = q
 	shard.mu.Unlock()
-	e.node.system.Root.Send(to, &actor.MessageEnvelope{Message: msg, Sender: e.pid})
+	var overdue <-chan time.Time
+	if budget := time.Duration(header.BudgetMs) * time.Millisecond; budget > 0 {
+		q.timer.Reset(budget + budgetMargin)
+		overdue = q.timer.C
+	}
+	defer e.recycle(q)
+	e.post(to, &actor.MessageEnvelope{Message: msg, Sender: e.pid})
 	select {
 	case a := <-q.answer:
-		e.idle.Put(q)
 		return a.reply, a.err
 	case <-ctx.Done():
+	case <-overdue:
 	}
 	if e.take(id) == nil { // an answer is being given at this moment
 		a := <-q.answer
-		e.idle.Put(q)
 		return a.reply, a.err
 	}
+	return nil, model.Errorf(model.CodeDeadlineExceeded, op, "no answer from %s in time: %w", to.GetId(),
+		cmp.Or(ctx.Err(), context.DeadlineExceeded))
+}
+
+func newQuestion() any {
+	return &question{answer: make(chan answer, 1), timer: time.NewTimer(time.Hour)}
+}
+
+func (e *Edge) recycle(q *question) {
+	q.timer.Stop()
 	e.idle.Put(q)
-	return nil, model.Errorf(model.CodeDeadlineExceeded, op, "no answer from %s in time: %w", to.GetId(), ctx.Err())
+}
+
+// outbox holds the questions that are about to be sent.
+type outbox struct {
+	mu      sync.Mutex
+	letters []letter
+}
+
+type letter struct {
+	to       *actor.PID
+	envelope *actor.MessageEnvelope
+}
+
+// post sends a question together with those of all goroutines that are ready to run. Go runs a goroutine that was just
+// woken before all others, so otherwise each question would pass through the actors alone, and share nothing.
+func (e *Edge) post(to *actor.PID, envelope *actor.MessageEnvelope) {
+	o := &e.outbox
+	o.mu.Lock()
+	o.letters = append(o.letters, letter{to, envelope})
+	first := len(o.letters) == 1
+	o.mu.Unlock()
+	if !first {
+		return
+	}
+	goruntime.Gosched()
+	o.mu.Lock()
+	letters := o.letters
+	o.letters = make([]letter, 0, len(letters))
+	o.mu.Unlock()
+	for _, l := range letters {
+		e.node.system.Root.Send(l.to, l.envelope)
+	}
 }
 
 // take removes a question; nil when it was answered or given up.

@@ -27,6 +27,7 @@ type Node struct {
 	counters runtime.Counters
 	edge     *Edge
 	offloads *offloads
+	dispatch dispatcher
 	heard    sync.Map // model.NodeID to *atomic.Uint64: the highest incarnation
 
 	remote     *remote.Remote // nil: no network
@@ -172,10 +173,9 @@ func (n *Node) Rand() uint64 { return rand.Uint64() }
 // Counters implements runtime.Host.
 func (n *Node) Counters() *runtime.Counters { return &n.counters }
 
-// PropsOptions implements runtime.Host: protoactor's own dispatcher, and its mailbox
-// behind a gate.
+// PropsOptions implements runtime.Host.
 func (n *Node) PropsOptions() []actor.PropsOption {
-	return []actor.PropsOption{actor.WithMailbox(newMailbox)}
+	return []actor.PropsOption{actor.WithMailbox(newMailbox), actor.WithDispatcher(&n.dispatch)}
 }
 
 // StartTimer implements runtime.Host.

@@ -23,12 +23,12 @@ func newOffloads() *offloads { return &offloads{slots: make(chan struct{}, maxOf
 func (n *Node) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
 	o := n.offloads
 	o.begin()
-	go func() {
+	n.dispatch.Schedule(func() {
 		defer o.end() // also when work ends its goroutine by a Halt
 		o.slots <- struct{}{}
 		defer func() { <-o.slots }()
 		done(runtime.RunWork(work))
-	}()
+	})
 }
 
 func (o *offloads) begin() {

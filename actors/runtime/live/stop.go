@@ -40,6 +40,7 @@ func (n *Node) stop() error {
 	n.stopBulk()
 	n.stopRemote()
 	n.system.Shutdown()
+	n.dispatch.stop()
 	return failed
 }
 

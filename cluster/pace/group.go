@@ -1,0 +1,46 @@
+package pace
+
+import "time"
+
+const (
+	// groupSiblings is the number of concurrent writers below which no write is delayed.
+	groupSiblings = 8
+	// GroupWrites and GroupBytes each make a group full: a larger one saves little more.
+	GroupWrites, GroupBytes = 32, 512 << 10
+	// MaxGroupDelay is the longest that a write waits for others.
+	MaxGroupDelay = 10 * time.Millisecond
+)
+
+// Grouping decides how long small writes wait for each other, so that they share messages and syncs. Without it, each
+// stage of a write splits the writers into the first one and the rest, and groups stay small. It works like
+// commit_delay and commit_siblings of PostgreSQL, but measures both. The zero value is ready for use.
+type Grouping struct {
+	writers       int           // small writes that wait or are under way
+	peak, earlier int           // most writers in this period, and in the one before
+	latency       time.Duration // moving average of a write, without its delay
+}
+
+// Arrived counts a small write.
+func (g *Grouping) Arrived() {
+	g.writers++
+	g.peak = max(g.peak, g.writers)
+}
+
+// Ended takes a write off the count. took is its time without the delay.
+func (g *Grouping) Ended(took time.Duration) {
+	g.writers--
+	g.latency += (min(took, 4*MaxGroupDelay) - g.latency) / 16
+}
+
+// Age begins a new period. After two periods, writers that have gone are no longer waited for.
+func (g *Grouping) Age() { g.peak, g.earlier = g.writers, g.peak }
+
+// Delay returns how long after its first write a group of this size may wait for more: 0 if it is full or has all
+// writers that were seen lately, else half the time of a write.
+func (g *Grouping) Delay(writes, bytes int) time.Duration {
+	expected := max(g.peak, g.earlier)
+	if expected < groupSiblings || writes >= min(expected, GroupWrites) || bytes >= GroupBytes {
+		return 0
+	}
+	return min(g.latency/2, MaxGroupDelay)
+}

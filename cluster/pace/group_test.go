@@ -1,0 +1,41 @@
+package pace
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestGrouping_DelaysOnlyWhileMoreWritersAreExpected(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name                            string
+		writers, periods, writes, bytes int
+		took, want                      time.Duration
+	}{
+		{name: "a lone writer", writers: 1, writes: 1, took: 4 * ms},
+		{name: "few writers", writers: 7, writes: 1, took: 4 * ms},
+		{name: "one of eight is missing", writers: 8, writes: 7, took: 4 * ms, want: 2 * ms},
+		{name: "all are there", writers: 8, writes: 8, took: 4 * ms},
+		{name: "full by count", writers: 100, writes: GroupWrites, took: 4 * ms},
+		{name: "full by bytes", writers: 100, writes: 9, bytes: GroupBytes, took: 4 * ms},
+		{name: "slow writes", writers: 8, writes: 1, took: time.Minute, want: MaxGroupDelay},
+		{name: "writers of the period before", writers: 8, periods: 1, writes: 1, took: 4 * ms, want: 2 * ms},
+		{name: "the writers have gone", writers: 8, periods: 2, writes: 1, took: 4 * ms},
+	} {
+		var g Grouping
+		for range 100 {
+			for range c.writers {
+				g.Arrived()
+			}
+			for range c.writers {
+				g.Ended(c.took)
+			}
+		}
+		for range c.periods {
+			g.Age()
+		}
+		assert.InDelta(t, c.want, g.Delay(c.writes, c.bytes), float64(time.Microsecond), c.name)
+	}
+}
