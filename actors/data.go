@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors/recovery"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/snapshot"
@@ -66,6 +67,20 @@ func (d *Data) prepare() error {
 	}
 	d.Volumes, _, err = volume.Open(d.Dir.FS, volume.Options{})
 	return err
+}
+
+// found turns the directory of a node that waits for a cluster into that of a founder. The change of node.yaml decides:
+// after a crash behind it, the next start writes the first snapshot.
+func (d *Data) found(cluster model.ClusterID) error {
+	err := d.Dir.UpdateNode(func(n *datadir.NodeFile) {
+		if n.ClusterID == "" {
+			n.ClusterID, n.Joined = cluster, false
+		}
+	})
+	if err != nil || d.Dir.Identity().ClusterID != cluster {
+		return err
+	}
+	return d.firstSnapshot()
 }
 
 // firstSnapshot makes the beginning of a log: datadir.LostLog has said that it is one.

@@ -121,6 +121,12 @@ func Discovered(rt runtime.Host, addresses []string) {
 	rt.System().Root.Send(rt.Local(memberPath), &messages.DiscoveredPeers{Addresses: addresses})
 }
 
+// MemberAt returns the member actor of the node at an rpc address.
+func MemberAt(rt runtime.Runtime, address string) *actor.PID { return rt.PeerAt(address, memberPath) }
+
+// Log returns the log actor of this node.
+func Log(rt runtime.Runtime) *actor.PID { return rt.Local(logPath) }
+
 // tree is what the actors of one node are made of.
 type tree struct {
 	rt   runtime.Runtime
@@ -140,7 +146,7 @@ func (t *tree) member() runtime.Actor {
 		CoordinatorPath: coordinatorPath, Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker, Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,
-		HoldsLog: t.data.holdsLog,
+		HoldsLog: t.data.holdsLog, Found: t.data.found, License: t.opt.License.GetLicense(), Announced: t.opt.Announced,
 	})
 }
 
@@ -153,7 +159,7 @@ func (t *tree) children() []node.Child {
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
 				Path: catalogPath, LogPath: logPath, CoordinatorPath: coordinatorPath, ChunkBytes: opt.SnapshotChunkBytes,
-				Loaded: opt.CatalogLoaded, Joined: id.Joined, Takeover: takeover, Knows: opt.Knows,
+				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
 			})
 		}},
 		{Name: "log", Producer: func() runtime.Actor {

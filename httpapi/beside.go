@@ -64,6 +64,7 @@ func (s *Server) beside(metrics *routeMetrics, handler fasthttp.RequestHandler, 
 	return func(ctx *fasthttp.RequestCtx) {
 		start := time.Now()
 		defer func() { metrics.observe(ctx.Response.StatusCode(), time.Since(start)) }()
+		defer s.closeIfStopping(ctx)
 		if c := connOf(ctx.Conn()); c != nil {
 			announced := ctx.Request.Header.ContentLength() // -1: chunked
 			c.beginResponse()

@@ -87,6 +87,7 @@ func (c *call) end() {
 	if !c.withdrawn {
 		c.ctx.Response.Header.SetCanonical(headerRequestID, c.id)
 		c.leaveBody()
+		c.s.closeIfStopping(c.ctx)
 	}
 	if !c.withdrawn && !c.streaming {
 		c.route.metrics.observe(c.ctx.Response.StatusCode(), time.Since(c.start))

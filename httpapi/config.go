@@ -32,6 +32,8 @@ type Config struct {
 	Warnings func() []string
 	// Links serves the links with other clusters; nil: their routes answer not_found.
 	Links Links
+	// Node answers the probes and init; nil: the probes follow Gateway.Ready, and init answers not_found.
+	Node Node
 
 	// MaxHeaderBytes bounds the request line and all headers; it is also the
 	// read buffer of each connection. Default 24 KiB: metadata and a path at

@@ -57,6 +57,7 @@ func storageRoutes() []declaration {
 		{"DELETE", "/cluster/workers/{id}", needManage, (*call).removeWorker, nil},
 		{"GET", "/cluster/master", needWatch, (*call).showMaster, nil},
 		{"POST", "/cluster/master/promote", needManage, (*call).promote, json},
+		{"POST", "/cluster/init", needManage, (*call).initCluster, nil},
 		{"POST", "/cluster/storm-brake/release", needManage, (*call).releaseBrake, nil},
 		{"POST", "/cluster/workers/{id}/drain", needManage, (*call).startDrain, nil},
 		{"DELETE", "/cluster/workers/{id}/drain", needManage, (*call).cancelDrain, nil},
@@ -103,6 +104,8 @@ func (s *Server) otherRoutes() []declaration {
 	return []declaration{
 		{"GET", "/healthz", needNothing, (*call).health, nil},
 		{"HEAD", "/healthz", needNothing, (*call).health, nil},
+		{"GET", "/startedz", needNothing, (*call).started, nil},
+		{"HEAD", "/startedz", needNothing, (*call).started, nil},
 		{"GET", "/readyz", needNothing, (*call).ready, nil},
 		{"HEAD", "/readyz", needNothing, (*call).ready, nil},
 		{"GET", "/metrics", needWatch, s.metricsHandler(), nil},

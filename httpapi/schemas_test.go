@@ -24,7 +24,7 @@ var (
 		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{}, api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{}, api.PlacedVolume{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
-		api.VersionListing{}, api.VersioningRules{},
+		api.VersionListing{}, api.VersioningRules{}, api.Founding{},
 		api.Link{}, api.LinkList{}, api.LinkAmount{}, api.LinkCopy{}, api.LinkComparison{}, api.LinkRemoval{},
 		api.LinkFile{}, api.LinkFileList{},
 	}

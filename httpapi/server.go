@@ -35,6 +35,7 @@ type Server struct {
 	requests atomic.Uint64
 	inFlight atomic.Int64
 	streams  atomic.Int64
+	stopping atomic.Bool
 	batches  memory // for batches and the start of their answers
 	spooled  memory // on disk, for the rest
 

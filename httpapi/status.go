@@ -1,8 +1,6 @@
 package httpapi
 
 import (
-	"github.com/valyala/fasthttp"
-
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
@@ -178,22 +176,4 @@ func nameUnknown(a *api.ClusterStatus) {
 			a.Unknown = append(a.Unknown, part.name)
 		}
 	}
-}
-
-// health answers /healthz: the process is up.
-func (c *call) health() error {
-	c.scratch = append(c.scratch[:0], "{\"status\":\"ok\"}\n"...)
-	c.answerJSON(fasthttp.StatusOK)
-	return nil
-}
-
-// ready answers /readyz: requests can be served, or why they cannot.
-func (c *call) ready() error {
-	ok, reason := c.s.gw.Ready()
-	if !ok {
-		return model.Errorf(model.CodeUnavailable, "ready", "not ready: %s", reason)
-	}
-	c.scratch = append(c.scratch[:0], "{\"ready\":true}\n"...)
-	c.answerJSON(fasthttp.StatusOK)
-	return nil
 }

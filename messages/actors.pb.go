@@ -6882,6 +6882,151 @@ func (x *IAmHere) GetBoot() uint64 {
 	return 0
 }
 
+// 'tiercel init' -> the member of each node of --join.
+type AskFounding struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Founder       string                 `protobuf:"bytes,2,opt,name=founder,proto3" json:"founder,omitempty"` // the node with this id founds a cluster, unless it has one; empty: only a question
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskFounding) Reset() {
+	*x = AskFounding{}
+	mi := &file_messages_actors_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskFounding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskFounding) ProtoMessage() {}
+
+func (x *AskFounding) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
+func (*AskFounding) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *AskFounding) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AskFounding) GetFounder() string {
+	if x != nil {
+		return x.Founder
+	}
+	return ""
+}
+
+type AskFoundingReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	Dc            string                 `protobuf:"bytes,4,opt,name=dc,proto3" json:"dc,omitempty"`
+	ClusterId     string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // empty: the node belongs to no cluster
+	Join          []string               `protobuf:"bytes,6,rep,name=join,proto3" json:"join,omitempty"`                            // its --join
+	License       *LicenseRow            `protobuf:"bytes,7,opt,name=license,proto3" json:"license,omitempty"`                      // that a cluster of this founder would begin with
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskFoundingReply) Reset() {
+	*x = AskFoundingReply{}
+	mi := &file_messages_actors_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskFoundingReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskFoundingReply) ProtoMessage() {}
+
+func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
+func (*AskFoundingReply) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *AskFoundingReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AskFoundingReply) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *AskFoundingReply) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *AskFoundingReply) GetDc() string {
+	if x != nil {
+		return x.Dc
+	}
+	return ""
+}
+
+func (x *AskFoundingReply) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *AskFoundingReply) GetJoin() []string {
+	if x != nil {
+		return x.Join
+	}
+	return nil
+}
+
+func (x *AskFoundingReply) GetLicense() *LicenseRow {
+	if x != nil {
+		return x.License
+	}
+	return nil
+}
+
 // Discovery -> member: rpc addresses of nodes that registered under the cluster's
 // name. Where to ask, nothing more: they may be dead, or of another cluster.
 type DiscoveredPeers struct {
@@ -6893,7 +7038,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +7050,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +7063,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -6937,7 +7082,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6949,7 +7094,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6962,7 +7107,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 type Heartbeat struct {
@@ -6985,7 +7130,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7142,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7155,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -7109,7 +7254,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7121,7 +7266,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7134,7 +7279,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -7168,7 +7313,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7180,7 +7325,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7193,7 +7338,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -7228,7 +7373,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7240,7 +7385,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7253,7 +7398,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -7341,7 +7486,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7353,7 +7498,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7366,7 +7511,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Candidate) GetNode() string {
@@ -7423,7 +7568,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7435,7 +7580,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7448,7 +7593,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -7482,7 +7627,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7494,7 +7639,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7507,7 +7652,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -7528,7 +7673,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7540,7 +7685,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7553,7 +7698,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -7582,7 +7727,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7594,7 +7739,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7607,7 +7752,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -7659,7 +7804,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7671,7 +7816,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7684,7 +7829,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -7787,7 +7932,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +7944,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +7957,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -7839,7 +7984,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7851,7 +7996,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7864,7 +8009,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -7940,7 +8085,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7952,7 +8097,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7965,7 +8110,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -7996,7 +8141,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8008,7 +8153,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8021,7 +8166,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -8077,7 +8222,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8089,7 +8234,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8102,7 +8247,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -8136,7 +8281,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8148,7 +8293,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8161,7 +8306,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -8187,7 +8332,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8199,7 +8344,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8212,7 +8357,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -8232,7 +8377,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8244,7 +8389,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8257,7 +8402,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -8286,7 +8431,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8298,7 +8443,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8311,7 +8456,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -8352,7 +8497,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8364,7 +8509,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8377,7 +8522,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -8456,7 +8601,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8468,7 +8613,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8481,7 +8626,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -8532,7 +8677,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8544,7 +8689,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8557,7 +8702,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -8599,7 +8744,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8611,7 +8756,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8624,7 +8769,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -8652,7 +8797,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8664,7 +8809,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8677,7 +8822,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -8712,7 +8857,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8724,7 +8869,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8737,7 +8882,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -8773,7 +8918,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8785,7 +8930,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8798,7 +8943,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -8840,7 +8985,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8852,7 +8997,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8865,7 +9010,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -8898,7 +9043,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8910,7 +9055,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8923,7 +9068,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -8945,7 +9090,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8957,7 +9102,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8970,7 +9115,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -9019,7 +9164,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9031,7 +9176,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9044,7 +9189,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -9130,7 +9275,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9142,7 +9287,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9155,7 +9300,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -9206,7 +9351,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9218,7 +9363,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9231,7 +9376,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -9336,7 +9481,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9348,7 +9493,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9361,7 +9506,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -9447,7 +9592,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9459,7 +9604,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9472,7 +9617,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -9515,7 +9660,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9527,7 +9672,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9540,7 +9685,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -9584,7 +9729,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9596,7 +9741,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9609,7 +9754,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -9659,7 +9804,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9671,7 +9816,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9684,7 +9829,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -9727,7 +9872,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9739,7 +9884,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9752,7 +9897,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -9798,7 +9943,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9810,7 +9955,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9823,7 +9968,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -9887,7 +10032,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9899,7 +10044,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9912,7 +10057,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -9954,7 +10099,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9966,7 +10111,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9979,7 +10124,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -10012,7 +10157,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10169,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10182,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -10061,7 +10206,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10073,7 +10218,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10086,7 +10231,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -10145,7 +10290,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10157,7 +10302,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10170,7 +10315,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -10219,7 +10364,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10231,7 +10376,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10244,7 +10389,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -10271,7 +10416,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10283,7 +10428,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10296,7 +10441,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -10328,7 +10473,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10340,7 +10485,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10353,7 +10498,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -10403,7 +10548,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10415,7 +10560,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10428,7 +10573,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -10475,7 +10620,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10487,7 +10632,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10500,7 +10645,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -10571,7 +10716,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10583,7 +10728,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10596,7 +10741,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -10638,7 +10783,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10650,7 +10795,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10663,7 +10808,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -10701,7 +10846,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10713,7 +10858,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10726,7 +10871,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -10776,7 +10921,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10788,7 +10933,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10801,7 +10946,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -10842,7 +10987,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10854,7 +10999,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10867,7 +11012,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -10897,7 +11042,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10909,7 +11054,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10922,7 +11067,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -10962,7 +11107,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10974,7 +11119,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10987,7 +11132,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -11056,7 +11201,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11068,7 +11213,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11081,7 +11226,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -11110,7 +11255,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11122,7 +11267,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11135,7 +11280,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -11175,7 +11320,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11187,7 +11332,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11200,7 +11345,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -11222,7 +11367,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11234,7 +11379,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11247,7 +11392,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -11288,7 +11433,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11300,7 +11445,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11313,7 +11458,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -11342,7 +11487,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11354,7 +11499,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11367,7 +11512,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -11407,7 +11552,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11419,7 +11564,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11432,7 +11577,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -11453,7 +11598,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11465,7 +11610,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11478,7 +11623,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -11516,7 +11661,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11528,7 +11673,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11541,7 +11686,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -11581,7 +11726,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11593,7 +11738,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11606,7 +11751,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -11624,7 +11769,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11636,7 +11781,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11649,7 +11794,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 type SnapshotTaken struct {
@@ -11665,7 +11810,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11677,7 +11822,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11690,7 +11835,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -11742,7 +11887,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11754,7 +11899,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11767,7 +11912,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -11826,7 +11971,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11838,7 +11983,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11851,7 +11996,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -11993,7 +12138,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12005,7 +12150,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12018,7 +12163,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -12062,7 +12207,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12074,7 +12219,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12087,7 +12232,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -12124,7 +12269,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12136,7 +12281,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12149,7 +12294,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -12192,7 +12337,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12204,7 +12349,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12217,7 +12362,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -12256,7 +12401,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12268,7 +12413,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12281,7 +12426,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -12347,7 +12492,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12359,7 +12504,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12372,7 +12517,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -12414,7 +12559,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12426,7 +12571,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12439,7 +12584,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -12475,7 +12620,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12487,7 +12632,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12500,7 +12645,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -12538,7 +12683,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12550,7 +12695,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12563,7 +12708,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -12611,7 +12756,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12623,7 +12768,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12636,7 +12781,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -12662,7 +12807,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12674,7 +12819,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12687,7 +12832,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -12714,7 +12859,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12726,7 +12871,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12739,7 +12884,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -12819,7 +12964,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12831,7 +12976,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12844,7 +12989,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -12899,7 +13044,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12911,7 +13056,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12924,7 +13069,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -12951,7 +13096,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12963,7 +13108,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12976,7 +13121,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -13004,7 +13149,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13016,7 +13161,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13029,7 +13174,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -13075,7 +13220,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13087,7 +13232,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13100,7 +13245,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -13290,7 +13435,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13302,7 +13447,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13315,7 +13460,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -13361,7 +13506,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13373,7 +13518,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13386,7 +13531,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -13579,7 +13724,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13591,7 +13736,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13604,7 +13749,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -13647,7 +13792,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13659,7 +13804,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13672,7 +13817,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -13718,7 +13863,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13730,7 +13875,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13743,7 +13888,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -13800,7 +13945,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13812,7 +13957,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13825,7 +13970,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -13855,7 +14000,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13867,7 +14012,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13880,7 +14025,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -13935,7 +14080,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13947,7 +14092,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13960,7 +14105,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -14012,7 +14157,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14024,7 +14169,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14037,7 +14182,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -14097,7 +14242,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14109,7 +14254,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14122,7 +14267,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -14190,7 +14335,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14202,7 +14347,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14215,7 +14360,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -14280,7 +14425,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14292,7 +14437,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14305,7 +14450,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -14355,7 +14500,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14367,7 +14512,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14380,7 +14525,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -14415,7 +14560,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14427,7 +14572,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14440,7 +14585,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15127,7 +15272,19 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x12\n" +
-	"\x04boot\x18\x04 \x01(\x04R\x04boot\"/\n" +
+	"\x04boot\x18\x04 \x01(\x04R\x04boot\"S\n" +
+	"\vAskFounding\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
+	"\afounder\x18\x02 \x01(\tR\afounder\"\xe1\x01\n" +
+	"\x10AskFoundingReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x0e\n" +
+	"\x02dc\x18\x04 \x01(\tR\x02dc\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12\x12\n" +
+	"\x04join\x18\x06 \x03(\tR\x04join\x120\n" +
+	"\alicense\x18\a \x01(\v2\x16.tiercel.v1.LicenseRowR\alicense\"/\n" +
 	"\x0fDiscoveredPeers\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\"\n" +
 	"\n" +
@@ -15783,7 +15940,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 187)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 189)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -15869,220 +16026,222 @@ var file_messages_actors_proto_goTypes = []any{
 	(*GreetReply)(nil),               // 81: tiercel.v1.GreetReply
 	(*AreYouThere)(nil),              // 82: tiercel.v1.AreYouThere
 	(*IAmHere)(nil),                  // 83: tiercel.v1.IAmHere
-	(*DiscoveredPeers)(nil),          // 84: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 85: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 86: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 87: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 88: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 89: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 90: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 91: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 92: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 93: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 94: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 95: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 96: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 97: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 98: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 99: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 100: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 101: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 102: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 103: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 104: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 105: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 106: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 107: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 108: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 109: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 110: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 111: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 112: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 113: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 114: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 115: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 116: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 117: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 118: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 119: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 120: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 121: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 122: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 123: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 124: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 125: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 126: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 127: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 128: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 129: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 130: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 131: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 132: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 133: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 134: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 135: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 136: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 137: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 138: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 139: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 140: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 141: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 142: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 143: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 144: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 145: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 146: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 147: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 148: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 149: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 150: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 151: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 152: tiercel.v1.TakeSnapshot
-	(*SnapshotTaken)(nil),            // 153: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 154: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 155: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 156: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 157: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 158: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 159: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 160: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 161: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 162: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 163: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 164: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 165: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 166: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 167: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 168: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 169: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 170: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 171: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 172: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 173: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 174: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 175: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 176: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 177: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 178: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil),     // 179: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 180: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 181: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 182: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 183: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 184: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 185: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 186: tiercel.v1.InstallLicenseReply
-	nil,                              // 187: tiercel.v1.Error.DetailsEntry
-	nil,                              // 188: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 189: tiercel.v1.FileAttributes
-	(*CommandResult)(nil),            // 190: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 191: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 192: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 193: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 194: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 195: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 196: tiercel.v1.ChangeVersion
-	(*ChangeLink)(nil),               // 197: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 198: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 199: tiercel.v1.VersioningRow
-	(*LinkRef)(nil),                  // 200: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 201: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 202: tiercel.v1.LinkPage
-	(*ClusterRow)(nil),               // 203: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 204: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 205: tiercel.v1.WorkerRow
-	(*JobRow)(nil),                   // 206: tiercel.v1.JobRow
-	(*Command)(nil),                  // 207: tiercel.v1.Command
-	(*Settings)(nil),                 // 208: tiercel.v1.Settings
-	(JobKind)(0),                     // 209: tiercel.v1.JobKind
-	(JobState)(0),                    // 210: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 211: tiercel.v1.TierRow
-	(*LicenseRow)(nil),               // 212: tiercel.v1.LicenseRow
+	(*AskFounding)(nil),              // 84: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 85: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 86: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 87: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 88: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 89: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 90: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 91: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 92: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 93: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 94: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 95: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 96: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 97: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 98: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 99: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 100: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 101: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 102: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 103: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 104: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 105: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 106: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 107: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 108: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 109: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 110: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 111: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 112: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 113: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 114: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 115: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 116: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 117: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 118: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 119: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 120: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 121: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 122: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 123: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 124: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 125: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 126: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 127: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 128: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 129: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 130: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 131: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 132: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 133: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 134: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 135: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 136: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 137: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 138: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 139: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 140: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 141: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 142: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 143: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 144: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 145: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 146: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 147: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 148: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 149: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 150: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 151: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 152: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 153: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 154: tiercel.v1.TakeSnapshot
+	(*SnapshotTaken)(nil),            // 155: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 156: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 157: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 158: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 159: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 160: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 161: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 162: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 163: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 164: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 165: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 166: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 167: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 168: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 169: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 170: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 171: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 172: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 173: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 174: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 175: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 176: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 177: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 178: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 179: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 180: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil),     // 181: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 182: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 183: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 184: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 185: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 186: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 187: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 188: tiercel.v1.InstallLicenseReply
+	nil,                              // 189: tiercel.v1.Error.DetailsEntry
+	nil,                              // 190: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 191: tiercel.v1.FileAttributes
+	(*CommandResult)(nil),            // 192: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 193: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 194: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 195: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 196: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 197: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 198: tiercel.v1.ChangeVersion
+	(*ChangeLink)(nil),               // 199: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 200: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 201: tiercel.v1.VersioningRow
+	(*LinkRef)(nil),                  // 202: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 203: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 204: tiercel.v1.LinkPage
+	(*ClusterRow)(nil),               // 205: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 206: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 207: tiercel.v1.WorkerRow
+	(*JobRow)(nil),                   // 208: tiercel.v1.JobRow
+	(*Command)(nil),                  // 209: tiercel.v1.Command
+	(*Settings)(nil),                 // 210: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 211: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 212: tiercel.v1.JobKind
+	(JobState)(0),                    // 213: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 214: tiercel.v1.TierRow
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
-	187, // 1: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	189, // 1: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 2: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	189, // 3: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	191, // 3: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	5,   // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	190, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	191, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	192, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	192, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	193, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	194, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	6,   // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	5,   // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	7,   // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	189, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	191, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	5,   // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 19: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	5,   // 20: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	189, // 22: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	191, // 22: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 23: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 24: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	193, // 25: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	195, // 25: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 26: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	194, // 28: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	196, // 28: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 29: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	195, // 30: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	196, // 31: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	197, // 30: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	198, // 31: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
 	4,   // 32: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	197, // 33: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	199, // 33: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 34: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	5,   // 35: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	190, // 36: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	192, // 36: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 37: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 38: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	5,   // 39: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	191, // 40: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	192, // 41: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	193, // 40: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	194, // 41: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 42: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 43: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	5,   // 44: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	198, // 45: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	192, // 46: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	200, // 45: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	194, // 46: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 47: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 48: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
 	4,   // 49: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	5,   // 50: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	28,  // 51: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	199, // 52: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	191, // 53: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	201, // 52: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	193, // 53: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 54: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	200, // 55: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	201, // 56: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	202, // 55: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	203, // 56: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 57: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	5,   // 58: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	202, // 59: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	192, // 60: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	204, // 59: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	194, // 60: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 61: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
 	4,   // 62: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
 	5,   // 63: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	203, // 64: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	204, // 65: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	192, // 66: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	205, // 67: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	205, // 64: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	206, // 65: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	194, // 66: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	207, // 67: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
 	54,  // 68: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	206, // 69: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	208, // 69: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
 	33,  // 70: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	183, // 71: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	185, // 71: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
 	4,   // 72: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	35,  // 73: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
 	4,   // 74: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
 	37,  // 75: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
 	5,   // 76: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
 	4,   // 77: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	207, // 78: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	209, // 78: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
 	4,   // 79: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	41,  // 80: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	190, // 81: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	203, // 82: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	192, // 81: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	205, // 82: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
 	54,  // 83: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	43,  // 84: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
 	4,   // 85: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
@@ -16090,7 +16249,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 87: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	47,  // 88: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
 	5,   // 89: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	198, // 90: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	200, // 90: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
 	4,   // 91: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
 	45,  // 92: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 93: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
@@ -16125,187 +16284,190 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 122: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
 	4,   // 123: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
 	5,   // 124: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	208, // 125: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	210, // 125: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
 	4,   // 126: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	198, // 127: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	200, // 127: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
 	4,   // 128: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
 	5,   // 129: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
 	4,   // 130: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	205, // 131: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	207, // 131: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
 	4,   // 132: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
 	5,   // 133: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
 	43,  // 134: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
 	4,   // 135: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
 	4,   // 136: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 137: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	54,  // 138: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	205, // 139: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	88,  // 140: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	88,  // 141: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 142: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	5,   // 143: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	90,  // 144: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	43,  // 145: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	188, // 146: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	90,  // 147: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 148: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 149: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	5,   // 150: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	95,  // 151: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	205, // 152: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	54,  // 153: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	192, // 154: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 155: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 156: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	5,   // 157: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	90,  // 158: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 159: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 160: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	5,   // 161: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 162: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 163: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	5,   // 164: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 165: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 166: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	5,   // 167: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 168: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 169: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	5,   // 170: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	111, // 171: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	106, // 172: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 173: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 174: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 175: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	209, // 176: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 177: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	5,   // 178: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	111, // 179: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	206, // 180: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	106, // 181: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 182: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	210, // 183: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 184: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 185: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	5,   // 186: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	115, // 187: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	53,  // 188: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 189: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 190: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	5,   // 191: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	118, // 192: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	192, // 193: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 194: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	211, // 195: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 196: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	208, // 197: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 198: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	5,   // 199: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	203, // 200: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 201: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 202: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	5,   // 203: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	124, // 204: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	4,   // 205: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	4,   // 206: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	5,   // 207: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	124, // 208: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 209: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 210: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	5,   // 211: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	129, // 212: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 213: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 214: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 215: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	133, // 216: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 217: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	5,   // 218: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	135, // 219: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	136, // 220: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 221: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 222: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	5,   // 223: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	139, // 224: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	204, // 225: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 226: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 227: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	5,   // 228: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	129, // 229: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 230: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	207, // 231: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 232: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	5,   // 233: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 234: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 235: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	5,   // 236: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	147, // 237: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	41,  // 238: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	207, // 239: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	5,   // 240: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	43,  // 241: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 242: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 243: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	5,   // 244: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	5,   // 245: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	5,   // 246: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 247: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 248: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	5,   // 249: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 250: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 251: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	168, // 252: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 253: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 254: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	5,   // 255: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 256: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	172, // 257: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	22,  // 258: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	24,  // 259: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	26,  // 260: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	31,  // 261: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	175, // 262: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	178, // 263: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	132, // 264: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	137, // 265: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	140, // 266: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	180, // 267: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	29,  // 268: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 269: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	174, // 270: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	23,  // 271: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	25,  // 272: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	27,  // 273: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	32,  // 274: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	176, // 275: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	179, // 276: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	134, // 277: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	138, // 278: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	141, // 279: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	181, // 280: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	30,  // 281: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 282: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 283: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	5,   // 284: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	177, // 285: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	198, // 286: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 287: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 288: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	5,   // 289: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	192, // 290: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 291: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 292: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	5,   // 293: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	182, // 294: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 295: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	212, // 296: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	184, // 297: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	4,   // 298: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 299: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	5,   // 300: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	301, // [301:301] is the sub-list for method output_type
-	301, // [301:301] is the sub-list for method input_type
-	301, // [301:301] is the sub-list for extension type_name
-	301, // [301:301] is the sub-list for extension extendee
-	0,   // [0:301] is the sub-list for field type_name
+	4,   // 137: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 138: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	211, // 139: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 140: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	54,  // 141: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	207, // 142: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	90,  // 143: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	90,  // 144: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 145: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	5,   // 146: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	92,  // 147: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	43,  // 148: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	190, // 149: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	92,  // 150: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 151: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 152: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	5,   // 153: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	97,  // 154: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	207, // 155: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	54,  // 156: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	194, // 157: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 158: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 159: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	5,   // 160: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	92,  // 161: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 162: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 163: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	5,   // 164: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 165: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 166: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	5,   // 167: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 168: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 169: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	5,   // 170: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 171: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 172: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	5,   // 173: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	113, // 174: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	108, // 175: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 176: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 177: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 178: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	212, // 179: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 180: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	5,   // 181: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	113, // 182: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	208, // 183: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	108, // 184: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 185: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	213, // 186: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 187: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 188: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	5,   // 189: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	117, // 190: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	53,  // 191: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 192: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 193: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	5,   // 194: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	120, // 195: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	194, // 196: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 197: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	214, // 198: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 199: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	210, // 200: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 201: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	5,   // 202: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	205, // 203: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 204: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 205: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	5,   // 206: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	126, // 207: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	4,   // 208: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	4,   // 209: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	5,   // 210: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	126, // 211: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 212: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 213: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	5,   // 214: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	131, // 215: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 216: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 217: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 218: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	135, // 219: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 220: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	5,   // 221: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	137, // 222: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	138, // 223: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 224: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 225: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	5,   // 226: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	141, // 227: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	206, // 228: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 229: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 230: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	5,   // 231: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	131, // 232: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 233: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	209, // 234: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 235: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	5,   // 236: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 237: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 238: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	5,   // 239: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	149, // 240: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	41,  // 241: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	209, // 242: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	5,   // 243: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	43,  // 244: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 245: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 246: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	5,   // 247: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	5,   // 248: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	5,   // 249: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 250: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 251: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	5,   // 252: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 253: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 254: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	170, // 255: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 256: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 257: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	5,   // 258: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 259: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	174, // 260: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	22,  // 261: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	24,  // 262: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	26,  // 263: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	31,  // 264: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	177, // 265: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	180, // 266: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	134, // 267: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	139, // 268: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	142, // 269: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	182, // 270: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	29,  // 271: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 272: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	176, // 273: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	23,  // 274: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	25,  // 275: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	27,  // 276: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	32,  // 277: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	178, // 278: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	181, // 279: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	136, // 280: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	140, // 281: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	143, // 282: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	183, // 283: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	30,  // 284: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 285: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 286: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	5,   // 287: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	179, // 288: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	200, // 289: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 290: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 291: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	5,   // 292: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	194, // 293: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 294: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 295: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	5,   // 296: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	184, // 297: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 298: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	211, // 299: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	186, // 300: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	4,   // 301: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 302: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	5,   // 303: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	304, // [304:304] is the sub-list for method output_type
+	304, // [304:304] is the sub-list for method input_type
+	304, // [304:304] is the sub-list for extension type_name
+	304, // [304:304] is the sub-list for extension extendee
+	0,   // [0:304] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -16321,7 +16483,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 	}
-	file_messages_actors_proto_msgTypes[170].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[172].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -16334,7 +16496,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[172].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[174].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -16353,7 +16515,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   187,
+			NumMessages:   189,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

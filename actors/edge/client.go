@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,8 @@ type Config struct {
 	BodyCredit  int64                         // bytes of bodies held at once
 	StepTimeout time.Duration                 // of one step: a part, a commit, a lookup
 	Ready       func() (ok bool, reason string)
+	// Outside reports whether the node belongs to no cluster yet. It may be nil.
+	Outside func() bool
 }
 
 // Client is safe for concurrent use.
@@ -59,7 +62,7 @@ func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (
 		select {
 		case <-time.After(noActorPause):
 		case <-ctx.Done():
-			return none, err
+			return none, cmp.Or(c.outside(), err)
 		}
 		msg.GetHeader().BudgetMs = max(1, (c.cfg.StepTimeout - waited).Milliseconds())
 		reply, err = c.cfg.Asker.Ask(ctx, c.cfg.Gateway, msg)
@@ -72,6 +75,15 @@ func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (
 		return none, model.Errorf(model.CodeInternal, "ask", "%s", fmt.Sprintf("the gateway answered %T to %T", reply, msg))
 	}
 	return r, nil
+}
+
+// outside returns what the node waits for, as no_master, if it belongs to no cluster yet.
+func (c *Client) outside() error {
+	if c.cfg.Outside == nil || !c.cfg.Outside() {
+		return nil
+	}
+	_, reason := c.Ready()
+	return model.Errorf(model.CodeNoMaster, "ask", "%s", reason)
 }
 
 const noActorPause = 25 * time.Millisecond
@@ -135,6 +147,9 @@ func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListRe
 
 // Status returns the state of the cluster, with all volumes.
 func (c *Client) Status(ctx context.Context) (*messages.ClusterStatusReply, error) {
+	if err := c.outside(); err != nil {
+		return nil, err
+	}
 	r, err := consult[*messages.ClusterStatusReply](ctx, c, "status", &messages.ClusterStatus{Header: &messages.Header{}})
 	if err != nil {
 		return nil, err

@@ -132,6 +132,7 @@ func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 		m.first = ctx.Now()
 	}
 	m.answered[r.Address] = true
+	m.admission.clusterSeen = m.admission.clusterSeen || r.ClusterId != ""
 	if m.phase != serving && m.cfg.Identity().ClusterID == "" && r.Accepted && r.ClusterId != "" {
 		m.saveCluster(ctx, r)
 		return

@@ -33,6 +33,11 @@ type Config struct {
 	UpdateNode        func(func(*datadir.NodeFile)) error
 	// HoldsLog reports whether the data directory has ever had a log.
 	HoldsLog func() (bool, error)
+	// Found makes this node the founder of a cluster, which begins with License. It blocks.
+	Found   func(model.ClusterID) error
+	License *messages.LicenseRow
+	// Announced hears what this node waits for until it is admitted. It may be nil.
+	Announced func(ready bool, reason string)
 }
 
 // How long the first round of greetings lasts, and limits.
@@ -62,6 +67,7 @@ type Member struct {
 	answered  map[string]bool
 	first     time.Time // of the first answer
 	admission admission
+	founding  bool // this process was chosen to found the cluster
 
 	peers          map[string]*peer // by node, this one excluded
 	master         *messages.MasterReady
@@ -129,6 +135,8 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.onAreYouThere(ctx, msg)
 	case *messages.IAmHere:
 		m.onIAmHere(ctx, msg)
+	case *messages.AskFounding:
+		m.onAskFounding(ctx, msg)
 	case checkDue:
 		m.onCheckDue(ctx, msg)
 	case *staleNoted:

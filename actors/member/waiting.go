@@ -1,6 +1,8 @@
 package member
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -9,14 +11,18 @@ import (
 // admission is how long this node has waited to be admitted to a cluster, and when it logs the next warning about that.
 type admission struct {
 	since, warnAt time.Time
+	clusterSeen   bool // a node that belongs to a cluster has answered
 }
 
 // warnAfter is the time before the first warning. The time doubles with each one.
 const warnAfter = 5 * time.Second
 
-// warnWaiting logs, at growing intervals, what this node waits for.
+// warnWaiting announces what this node waits for, and logs it at growing intervals.
 func (m *Member) warnWaiting(ctx *runtime.Context, now time.Time) {
-	w := &m.admission
+	w, reason := &m.admission, m.waitsFor(ctx.Runtime().Address())
+	if m.cfg.Announced != nil {
+		m.cfg.Announced(false, reason)
+	}
 	if w.since.IsZero() {
 		w.since, w.warnAt = now, now.Add(warnAfter)
 	}
@@ -25,12 +31,23 @@ func (m *Member) warnWaiting(ctx *runtime.Context, now time.Time) {
 	}
 	waited := now.Sub(w.since).Round(time.Second)
 	w.warnAt = now.Add(waited)
-	own := ctx.Runtime().Address()
-	if len(m.answered) == 0 {
-		ctx.Log().Warn("this node waits to be admitted to the cluster, and no node answers. Check that nodes run at the addresses of --join, and that they can connect to this node at its own address",
-			"join", m.asked, "own", own, "waited", waited)
-		return
+	ctx.Log().Warn("this node waits to be admitted to a cluster", "reason", reason, "waited", waited)
+}
+
+// waitsFor returns why this node is in no cluster yet, and what to do.
+func (m *Member) waitsFor(own string) string {
+	const runInit = "if this is a new cluster, run 'tiercel init' once, when all nodes of --join run"
+	if m.admission.clusterSeen {
+		return "this node waits to join its cluster: other nodes answer, but the master does not. " +
+			"Check that there is a master, and that it can connect to " + own
 	}
-	ctx.Log().Warn("this node waits to be admitted to the cluster: other nodes answer, but the master does not. Check that there is a master, and that it can connect to this node at its own address",
-		"master", m.master.GetNode(), "own", own, "waited", waited)
+	if len(m.answered) > 0 {
+		return "this node waits for a cluster, and so do all nodes that have answered; " + runInit
+	}
+	reason := fmt.Sprintf("this node waits for a cluster, and no node answers. "+
+		"Check that nodes run at %v, and that they can connect to %s", slices.Concat(m.asked, m.hints), own)
+	if slices.Contains(m.cfg.Join, own) {
+		reason += "; " + runInit
+	}
+	return reason
 }

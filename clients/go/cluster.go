@@ -47,6 +47,11 @@ func (c *Client) Promote(ctx context.Context, worker string) (api.Promotion, err
 	})
 }
 
+// Init founds a cluster of the nodes that wait for one, unless there is one. It may be called again after any error.
+func (c *Client) Init(ctx context.Context) (api.Founding, error) {
+	return ask[api.Founding](ctx, c, order{op: "init", method: http.MethodPost, path: "/cluster/init", repeatable: true})
+}
+
 // ReleaseBrake lets mass repair go on although many workers are missing.
 func (c *Client) ReleaseBrake(ctx context.Context) error {
 	_, err := ask[struct{}](ctx, c, order{op: "release the storm brake", method: http.MethodPost, path: "/cluster/storm-brake/release"})

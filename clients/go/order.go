@@ -19,10 +19,11 @@ type order struct {
 	header           http.Header
 	body             any    // sent as JSON; nil: none
 	text             []byte // sent as it is, instead of body
+	repeatable       bool   // doing it twice is the same as doing it once
 }
 
 // ask sends an order and reads its answer; T's zero value is returned where there is none.
-// Only questions are repeated: anything else could be done twice.
+// Only questions and repeatable orders are repeated: anything else could be done twice.
 func ask[T any](ctx context.Context, c *Client, o order) (answer T, err error) {
 	k := &call{op: o.op, method: o.method, path: o.path, query: o.query, header: o.header}
 	if o.text != nil {
@@ -33,7 +34,7 @@ func ask[T any](ctx context.Context, c *Client, o order) (answer T, err error) {
 			return answer, err
 		}
 	}
-	err = c.simple(ctx, k, o.method == http.MethodGet, func(resp *http.Response) error {
+	err = c.simple(ctx, k, o.method == http.MethodGet || o.repeatable, func(resp *http.Response) error {
 		if resp.StatusCode == http.StatusNoContent {
 			return nil
 		}

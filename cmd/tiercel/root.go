@@ -65,7 +65,7 @@ func (a *app) addVerbs(root *command) {
 		}
 		root.AddCommand(verbs...)
 	}
-	group("Run", a.serverCommand(), a.devCommand())
+	group("Run", a.serverCommand(), a.initCommand(), a.devCommand())
 	group("Work with files", a.putCommand(), a.getCommand(), a.lsCommand(), a.rmCommand(), a.relocateCommand(false),
 		a.relocateCommand(true), a.versioningCommand(), a.rollbackCommand())
 	group("Watch the cluster", a.statusCommand(), a.workersCommand(), a.masterCommand(), a.jobsCommand(),

@@ -71,9 +71,8 @@ var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 // for seconds, and so may each sync of the disk.
 const Patience = 2 * time.Minute
 
-// Start starts n nodes, the first one founding the cluster, and waits until all
-// of them serve and know each other.
-func Start(opt Options) (*Cluster, error) {
+// prepare makes a cluster whose nodes have addresses and do not run yet.
+func prepare(opt Options) (*Cluster, error) {
 	if opt.ReadyWithin == 0 {
 		opt.ReadyWithin = Patience
 	}
@@ -85,21 +84,49 @@ func Start(opt Options) (*Cluster, error) {
 	for i := range opt.Nodes {
 		c.Nodes = append(c.Nodes, &Node{cluster: c, number: i + 1, dir: filepath.Join(opt.Dir, fmt.Sprintf("node-%d", i+1))})
 	}
-	if err := Move(c.Nodes...); err != nil {
+	return c, Move(c.Nodes...)
+}
+
+// StartWaiting starts nodes that all have the same --join list and licence, and so wait for 'tiercel init'.
+func StartWaiting(opt Options) (*Cluster, error) {
+	opt.Unjoined = true
+	c, err := prepare(opt)
+	if err != nil {
+		return nil, err
+	}
+	var join []string
+	for _, n := range c.Nodes {
+		join = append(join, n.RPC)
+	}
+	c.opt.Args = slices.Concat(opt.Args, c.licenseArgs(), []string{"--join", strings.Join(join, ",")})
+	for _, n := range c.Nodes {
+		if err := n.Start(); err != nil {
+			c.Kill()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// Start starts n nodes, the first one founding the cluster, and waits until all
+// of them serve and know each other.
+func Start(opt Options) (*Cluster, error) {
+	c, err := prepare(opt)
+	if err != nil {
 		return nil, err
 	}
 	for i, n := range c.Nodes {
 		err := n.Start()
 		if err == nil && (i == 0 || i == len(c.Nodes)-1) {
 			// The founder first; the others may come at the same time.
-			err = n.WaitReady(opt.ReadyWithin)
+			err = n.WaitReady(c.opt.ReadyWithin)
 		}
 		if err != nil {
 			c.Kill()
 			return nil, err
 		}
 	}
-	if err := c.WaitFormed(opt.ReadyWithin); err != nil {
+	if err := c.WaitFormed(c.opt.ReadyWithin); err != nil {
 		err = fmt.Errorf("%w\n%s", err, c.Logs(80))
 		c.Kill()
 		return nil, err

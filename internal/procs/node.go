@@ -185,7 +185,7 @@ func (n *Node) WaitReady(within time.Duration) error {
 
 // Ready asks the node whether it can serve.
 func (n *Node) Ready() bool {
-	resp, err := n.cluster.quick.Get(n.Server() + "/readyz")
+	resp, err := n.cluster.quick.Get(n.Server() + "/readyz?writes=true")
 	if err != nil {
 		return false
 	}

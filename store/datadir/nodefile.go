@@ -38,7 +38,7 @@ type NodeFile struct {
 	Generation   uint64
 	Incarnation  uint64      // number of starts, including this one
 	HighestEpoch model.Epoch // the worker refuses orders of older epochs
-	// Joined is true if the node was created to join a cluster. It never founds one.
+	// Joined is true if the node was created to join a cluster. Only 'tiercel init' can make it a founder.
 	Joined bool
 	// Peers has addresses (host:port) at which other nodes were heard last. The next start tries them; they may be out of
 	// date.

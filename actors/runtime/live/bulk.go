@@ -174,8 +174,10 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	if f == nil {
 		return ctx.Err()
 	}
-	conn, err := grpc.NewClient(l.address, append(l.node.plainDialOptions(),
-		grpc.WithInitialWindowSize(bulkWindowBytes), grpc.WithWriteBufferSize(bulkWriteBytes))...)
+	// The name is looked up for each connection, as for control messages. gRPC's own resolver also waits for TXT records.
+	conn, err := grpc.NewClient("passthrough:///"+l.address,
+		append(l.node.plainDialOptions(),
+			grpc.WithInitialWindowSize(bulkWindowBytes), grpc.WithWriteBufferSize(bulkWriteBytes))...)
 	if err != nil {
 		return err
 	}

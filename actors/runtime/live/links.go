@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 )
 
 // link is what this node knows of the connection to one address.
@@ -39,6 +40,12 @@ func (n *Node) link(address string) *link {
 	}
 	l, _ := n.links.LoadOrStore(address, &link{address: address, back: make(chan struct{}, 1)})
 	return l.(*link)
+}
+
+// Connected reports whether this node has a connection to another node now.
+func (n *Node) Connected(node model.NodeID) bool {
+	l, ok := n.links.Load((*n.peers.Load())[node].Address)
+	return ok && l.(*link).up.Load()
 }
 
 // usable reports whether a send may be tried now.

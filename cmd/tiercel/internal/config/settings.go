@@ -29,6 +29,7 @@ type Server struct {
 	MasterHeartbeatInterval time.Duration
 	JournalInterval         time.Duration
 	StallTimeout            time.Duration // how long a client may pause within an upload or a download
+	ShutdownDelay           time.Duration // how long the node serves on after it has reported that it is not ready
 	License                 string        // file with a signed licence; empty: none
 	Failover                bool          // voters may be more than one; counts when a cluster is founded
 
@@ -66,6 +67,7 @@ const (
 	maxJournal         = time.Hour
 	minStall           = time.Second
 	maxStall           = 24 * time.Hour
+	maxShutdownDelay   = 10 * time.Minute
 	minCapacity        = 64 << 20 // below this not even one volume per tier fits
 	maxLabelBytes      = 128
 )
@@ -92,7 +94,8 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseListen(&s.RPC, v) }},
 	{name: "advertise", usage: "`HOST:PORT` at which other nodes reach this one (default: as --rpc is bound)",
 		parse: func(s *Server, v string) error { return parseAdvertise(&s.Advertise, v) }},
-	{name: "join", usage: "`HOST:PORT,…` rpc addresses of nodes of the cluster to join; only hints once this node belongs to it",
+	{name: "join", usage: "`HOST:PORT,…` rpc addresses of nodes of the cluster to join; only hints once this node belongs to it. " +
+		"New nodes that all have the same list wait for 'tiercel init'",
 		parse: func(s *Server, v string) error { return parseJoin(&s.Join, v) }},
 	{name: "discovery", value: "static", usage: "`HOW` nodes find each other: static (by --join), etcd, consul or kubernetes",
 		parse: func(s *Server, v string) error {
@@ -132,6 +135,9 @@ var settings = []setting{
 		}},
 	{name: "stall-timeout", value: "10m", usage: "`DURATION` that a client may pause within an upload or a download, 1s to 24h; 30s at most while memory or connections are short",
 		parse: func(s *Server, v string) error { return parseInterval(&s.StallTimeout, v, minStall, maxStall) }},
+	{name: "shutdown-delay", value: "0s",
+		usage: "`DURATION` that the node serves on after SIGTERM while /readyz fails, for load balancers; up to 10m",
+		parse: func(s *Server, v string) error { return parseInterval(&s.ShutdownDelay, v, 0, maxShutdownDelay) }},
 	{name: "log-level", value: "info", usage: "least `LEVEL` that is logged: debug, info, warn or error",
 		parse: func(s *Server, v string) error { return parseLevel(&s.LogLevel, v) }},
 	{name: "log-format", value: "text", usage: "`FORMAT` of the log on standard error: text or json",

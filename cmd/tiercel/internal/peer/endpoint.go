@@ -57,7 +57,7 @@ func newEndpoint(url string, s secret, p patience) *endpoint {
 func (e *endpoint) ready(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, e.patience.probe)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, e.url+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, e.url+"/readyz?writes=true", nil)
 	if err != nil {
 		return false
 	}

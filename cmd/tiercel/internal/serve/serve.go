@@ -62,6 +62,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	if s.s3 != nil {
 		go func() { failed <- s.serveS3() }()
 	}
+	defer s.notifySystemd(ctx)()
 	select {
 	case <-s.ready:
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(), s.data.Dir.Identity().NodeID, s.s3Ready())
@@ -78,6 +79,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	select {
 	case <-ctx.Done():
 		log.Info("stopping")
+		s.withdraw()
 		return nil
 	case err := <-s.halted:
 		return &haltedError{err, s.samePorts()}
@@ -94,7 +96,7 @@ type haltedError struct {
 
 func (e *haltedError) Unwrap() error { return e.error }
 
-// readiness is what /readyz says.
+// readiness says whether the node can serve writes, and why not.
 type readiness struct {
 	ok     bool
 	reason string
@@ -116,7 +118,8 @@ type serving struct {
 	halted   chan error
 	state    atomic.Pointer[readiness]
 	ready    chan struct{}
-	once     atomic.Bool
+	once     atomic.Bool // the node has served
+	catchUp  catchUp
 	secrets  secrets
 	// secretsRead is closed when there is somebody to tell of changes to them.
 	secretsRead chan struct{}
@@ -173,11 +176,12 @@ func (s *serving) open(ctx context.Context) error {
 		Asker: s.node.Edge(), Gateway: s.node.Local(actors.GatewayPath), Volumes: s.data.Volumes,
 		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.WorkerPath) },
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady,
+		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 	})
 	s.links = s.newLinks()
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded, SpoolDir: filepath.Join(s.cfg.DataDir, "tmp"),
-		MaxConnections: s.maxConnections(), Links: s.links,
+		MaxConnections: s.maxConnections(), Links: s.links, Node: s,
 	}), s.client)
 	if _, err = actors.Start(s.node, s.data, s.options()); err != nil || s.finder == nil {
 		return err
@@ -221,7 +225,7 @@ func (s *serving) options() actors.Options {
 	return opt
 }
 
-// announced is called by the gateway actor; it must not block.
+// announced is called by the member and gateway actors; it must not block.
 func (s *serving) announced(ok bool, reason string) {
 	s.state.Store(&readiness{ok: ok, reason: reason})
 	if ok && s.once.CompareAndSwap(false, true) {

@@ -1,0 +1,26 @@
+package member
+
+import (
+	"fmt"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// onAskFounding tells 'tiercel init' about this node, and begins to found a cluster if it is the chosen founder. The
+// choice names the node's id, so a late one does not reach a new node at the same address.
+func (m *Member) onAskFounding(ctx *runtime.Context, a *messages.AskFounding) {
+	node, cluster := string(ctx.Runtime().Node()), string(m.cfg.Identity().ClusterID)
+	ctx.Reply(&messages.AskFoundingReply{
+		Header: messages.ReplyHeader(a.Header), Node: node, Address: ctx.Runtime().Address(), Dc: m.cfg.Worker.GetDc(),
+		ClusterId: cluster, Join: m.cfg.Join, License: m.cfg.License,
+	})
+	if a.Founder != node || cluster != "" || m.founding {
+		return
+	}
+	m.founding, m.phase = true, joining // only clusterSaved ends this phase
+	id, found := fmt.Sprintf("c-%016x", ctx.Rand()), m.cfg.Found
+	ctx.Log().Info("this node founds the cluster", "cluster", id)
+	ctx.Offload(func() any { return &clusterSaved{cluster: id, err: found(model.ClusterID(id))} })
+}

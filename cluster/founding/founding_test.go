@@ -1,0 +1,59 @@
+package founding
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+type replies = []*messages.AskFoundingReply
+
+func waiting(join ...string) (addresses []string, out replies) {
+	for _, address := range Addresses(join) {
+		out = append(out, &messages.AskFoundingReply{
+			Node: "n-" + address, Address: address, Join: join, License: &messages.LicenseRow{Level: "professional"},
+		})
+	}
+	return Addresses(join), out
+}
+
+func TestDecide_FoundsOnlyWhereNoClusterCanExist(t *testing.T) {
+	founds, exists := Decision{Founder: "n-a"}, Decision{Cluster: "c-1"}
+	for name, c := range map[string]struct {
+		change func(replies)
+		want   Decision
+		code   model.Code
+	}{
+		"all wait":                    {change: func(replies) {}, want: founds},
+		"a list in another order":     {change: func(r replies) { r[1].Join = []string{"b", "a", "c", "a"} }, want: founds},
+		"the founder has founded":     {change: func(r replies) { r[0].ClusterId = "c-1" }, want: exists},
+		"a lost disk, one other runs": {change: func(r replies) { r[1], r[2].ClusterId = nil, "c-1" }, want: exists},
+		"a lost disk, others down":    {change: func(r replies) { r[1], r[2] = nil, nil }, code: model.CodeUnavailable},
+		"two lost disks, one is down": {change: func(r replies) { r[2] = nil }, code: model.CodeUnavailable},
+		"the founder is down":         {change: func(r replies) { r[0] = nil }, code: model.CodeUnavailable},
+		"another list":                {change: func(r replies) { r[1].Join = []string{"b", "c"} }, code: model.CodeConflict},
+		"two names of one node":       {change: func(r replies) { r[0] = r[1] }, code: model.CodeConflict},
+		"no licence":                  {change: func(r replies) { r[0].License = nil }, code: model.CodeLicenseDenied},
+		"a licence for two":           {change: func(r replies) { r[0].License.Level = "standard" }, code: model.CodeLicenseDenied},
+		"two datacenters":             {change: func(r replies) { r[0].Dc, r[2].Dc = "x", "y" }, code: model.CodeLicenseDenied},
+	} {
+		t.Run(name, func(t *testing.T) {
+			addresses, r := waiting("c", "a", "b")
+			c.change(r)
+			got, err := Decide(addresses, r)
+			assert.Equal(t, c.want, got)
+			assert.Equal(t, c.code, model.CodeOf(err))
+		})
+	}
+}
+
+func TestDecide_TakesFromTwoNodesToAsManyAsAreLicensed(t *testing.T) {
+	all := []string{"a", "b", "c", "d", "e", "f"}
+	for n, want := range []model.Code{0: model.CodeConflict, 1: model.CodeConflict, 6: model.CodeLicenseDenied} {
+		_, err := Decide(waiting(all[:n]...))
+		assert.Equal(t, want, model.CodeOf(err), "%d nodes", n)
+	}
+}

@@ -1,0 +1,99 @@
+package startup
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tiercel/messages"
+)
+
+// Input is what Behind looks at.
+type Input struct {
+	Node             string
+	Incarnation      uint64
+	Status           *messages.ClusterStatusReply // of the master, with all volumes
+	Voters, Learners []uint64                     // Raft ids, as the master has them
+	LogBehind        uint64                       // entries that this node has yet to apply
+}
+
+// Lag is what a node still waits for. The zero value means that it has caught up.
+type Lag struct {
+	Reason string
+	Left   uint64 // log entries and copies; it falls while the node makes progress
+}
+
+// Behind returns what a node still waits for.
+func Behind(in Input) Lag {
+	rows := make(map[string]*messages.WorkerRow, len(in.Status.Workers))
+	for i, node := range in.Status.WorkerNodes {
+		rows[node] = in.Status.Workers[i]
+	}
+	own := rows[in.Node]
+	if own.GetIncarnation() < in.Incarnation || own.GetState() != messages.WorkerState_HEALTHY {
+		return Lag{Reason: "the master does not count this node as healthy yet"}
+	}
+	votes, learns := slices.Contains(in.Voters, own.RaftId), slices.Contains(in.Learners, own.RaftId)
+	var copies uint64
+	for _, volume := range in.Status.Volumes {
+		if catchesUp(in.Node, volume, rows) {
+			copies++
+		}
+	}
+	if (votes || learns) && in.LogBehind > 0 {
+		return Lag{fmt.Sprintf("the log of this node is %d entries behind", in.LogBehind), in.LogBehind + copies}
+	}
+	if learns && len(in.Voters) > 1 { // beside a single voter, a learner is the standby
+		return Lag{Reason: "this node is becoming a voter"}
+	}
+	for _, node := range in.Status.WorkerNodes {
+		if row := rows[node]; !votes && row.Address == own.Address && slices.Contains(in.Voters, row.RaftId) {
+			return Lag{Reason: fmt.Sprintf("the voter %s had this node's address and is not replaced yet; "+
+				"if its disk is lost, run 'tiercel workers remove %s'", node, node)}
+		}
+	}
+	if copies > 0 {
+		return Lag{fmt.Sprintf("%d copies on this node are catching up", copies), copies}
+	}
+	return Lag{}
+}
+
+// catchesUp reports whether the node's copy of a volume has missed writes that a healthy worker has.
+func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*messages.WorkerRow) bool {
+	if volume.State != messages.VolumeState_SEALED || volume.LiveBytes <= 0 {
+		return false
+	}
+	var behind, source bool
+	for _, m := range volume.Members {
+		complete := m.Verified || m.Fenced && m.FencedEnd >= volume.SealedEnd
+		switch {
+		case m.Damaged:
+		case m.Node == node:
+			behind = !complete && m.Job == 0 // a job brings new copies, which may go on for hours
+		case complete && rows[m.Node].GetState() == messages.WorkerState_HEALTHY:
+			source = true
+		}
+	}
+	return behind && source
+}
+
+// Patience is how long a node waits without progress. After a restart of all nodes, a paused repair or a full disk
+// would otherwise keep them all out of service.
+const Patience = 10 * time.Minute
+
+// Progress remembers when the lag of a node fell last.
+type Progress struct {
+	left uint64
+	at   time.Time
+}
+
+// Stalled records a lag, and reports whether it has not fallen for Patience.
+func (p *Progress) Stalled(lag Lag, now time.Time) bool {
+	if p.at.IsZero() || lag.Left != 0 && lag.Left < p.left {
+		p.at = now
+	}
+	if lag.Left != 0 {
+		p.left = lag.Left
+	}
+	return now.Sub(p.at) >= Patience
+}

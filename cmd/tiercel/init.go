@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+func (a *app) initCommand() *command {
+	var r remote
+	var wait bool
+	cmd := &command{
+		Use:   "init",
+		Short: "Found a cluster of nodes that all have the same --join list",
+		Long: `Nodes that all start with the same --join list, themselves included, wait for this
+command. Send it to any of them. It founds the cluster if every node of the list answers,
+none belongs to a cluster, and their --license allows that many nodes.
+
+It is safe to repeat: if a node of the list belongs to a cluster, nothing changes and the
+exit status is 0. A node that starts without --join needs no init.`,
+		Example: "  tiercel init\n  tiercel init --wait --server https://node-1.example:8880 --tls-ca ca.crt",
+		Args:    wantArgs(0, 0, ""),
+		RunE: func(c *command, _ []string) error {
+			f, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Founding, error) {
+				if wait {
+					return a.initWhenAllRun(ctx, conn, r.quiet)
+				}
+				return conn.Init(ctx)
+			})
+			switch {
+			case err != nil || r.output == "json":
+				return a.orJSON(raw, err)
+			case f.Already:
+				fmt.Fprintf(a.stdout, "cluster %s exists already; nothing was changed\n", f.ClusterID)
+			case len(f.NotJoined) > 0:
+				fmt.Fprintf(a.stdout, "founded cluster %s; not joined yet: %s (their logs say why)\n",
+					f.ClusterID, strings.Join(f.NotJoined, ", "))
+			default:
+				fmt.Fprintf(a.stdout, "founded cluster %s; all nodes of --join have joined it\n", f.ClusterID)
+			}
+			return nil
+		},
+	}
+	r.addTo(cmd.Flags())
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes run, however long that takes")
+	return cmd
+}
+
+// initWhenAllRun repeats Init while nodes cannot be reached, and prints each new reason.
+func (a *app) initWhenAllRun(ctx context.Context, conn *tiercel.Client, quiet bool) (api.Founding, error) {
+	for last := ""; ; {
+		f, err := conn.Init(ctx)
+		if code := model.CodeOf(err); code != model.CodeUnavailable && code != model.CodeDeadlineExceeded {
+			return f, err
+		}
+		if reason := tiercel.Message(err); reason != last && !quiet {
+			last = reason
+			a.complain("waiting: " + reason)
+		}
+		select {
+		case <-ctx.Done():
+			return f, err
+		case <-time.After(time.Second):
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/messages"
+)
+
+const (
+	actorPatience = time.Second
+	pollEvery     = 50 * time.Millisecond
+)
+
+// askActor returns an actor's reply, or nil if none comes within actorPatience.
+func askActor[R messages.Headed](ctx context.Context, s *serving, to *actor.PID, request messages.Headed) (reply R) {
+	ctx, cancel := context.WithTimeout(ctx, actorPatience)
+	defer cancel()
+	if answer, err := s.node.Edge().Ask(ctx, to, messages.WithHeader(request)); err == nil {
+		reply, _ = answer.(R)
+	}
+	return reply
+}
+
+// poll calls done until it returns true or ctx ends, and returns its last result.
+func poll(ctx context.Context, done func() bool) bool {
+	for !done() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(pollEvery):
+		}
+	}
+	return true
+}

@@ -1,0 +1,71 @@
+package serve
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"tiercel/actors"
+	"tiercel/cluster/founding"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+const (
+	surveyTries  = 2                // a message is lost while the connection to its node is down
+	joinPatience = 15 * time.Second // for the nodes to join a new cluster
+)
+
+// Init implements httpapi.Node.
+func (s *serving) Init(ctx context.Context) (api.Founding, error) {
+	if id := s.data.Dir.Identity().ClusterID; id != "" {
+		return api.Founding{ClusterID: string(id), Already: true}, nil
+	}
+	addresses := founding.Addresses(s.cfg.Join)
+	decision, err := founding.Decide(addresses, s.survey(ctx, addresses, ""))
+	if err != nil {
+		return api.Founding{}, err
+	}
+	if decision.Cluster != "" {
+		return api.Founding{ClusterID: decision.Cluster, Already: true}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinPatience)
+	defer cancel()
+	out := api.Founding{NotJoined: addresses}
+	poll(ctx, func() bool {
+		for _, r := range s.survey(ctx, out.NotJoined, decision.Founder) {
+			if r.GetClusterId() != "" {
+				out.ClusterID = r.ClusterId
+				out.NotJoined = slices.DeleteFunc(out.NotJoined, func(a string) bool { return a == r.Address })
+			}
+		}
+		return len(out.NotJoined) == 0
+	})
+	if out.ClusterID == "" {
+		return out, model.Errorf(model.CodeUnavailable, "init",
+			"the node at %s has not confirmed that it founded the cluster; run 'tiercel init' again", addresses[0])
+	}
+	return out, nil
+}
+
+// survey sends AskFounding to the first address and then to all others, as founding.Decide requires. The reply of a
+// node that does not answer is nil.
+func (s *serving) survey(ctx context.Context, addresses []string, founder string) []*messages.AskFoundingReply {
+	replies := make([]*messages.AskFoundingReply, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() {
+			for try := 0; try < surveyTries && replies[i] == nil; try++ {
+				replies[i] = askActor[*messages.AskFoundingReply](ctx, s, actors.MemberAt(s.node, address),
+					&messages.AskFounding{Founder: founder})
+			}
+		})
+		if i == 0 {
+			asking.Wait()
+		}
+	}
+	asking.Wait()
+	return replies
+}

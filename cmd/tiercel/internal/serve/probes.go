@@ -1,0 +1,75 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors"
+	"tiercel/cluster/startup"
+	"tiercel/messages"
+)
+
+// ReadsAlone implements httpapi.Node. That needs a catalog, and a master must have been heard since the start.
+func (s *serving) ReadsAlone() bool {
+	id := s.data.Dir.Identity()
+	return s.once.Load() && (id.HeldLog || !id.Joined)
+}
+
+// lagEvery limits how often /startedz, which needs no token, causes a request to the master.
+const lagEvery = 500 * time.Millisecond
+
+// catchUp is how far this node has caught up since its start.
+type catchUp struct {
+	mu       sync.Mutex
+	done     bool
+	lag      startup.Lag
+	lagAt    time.Time
+	target   uint64 // the log index that the master had applied at the first check
+	progress startup.Progress
+}
+
+// Started implements httpapi.Node. Once it is true it stays true.
+func (s *serving) Started(ctx context.Context) (bool, string) {
+	if !s.once.Load() {
+		_, reason := s.isReady()
+		return false, reason
+	}
+	c := &s.catchUp
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.done || time.Since(c.lagAt) < lagEvery {
+		return c.done, c.lag.Reason
+	}
+	c.lag = s.lag(ctx)
+	c.lagAt, c.done = time.Now(), c.lag.Reason == ""
+	if !c.done && c.progress.Stalled(c.lag, c.lagAt) {
+		c.done = true
+		s.log.Warn("this node makes no progress in catching up, and counts as started", "reason", c.lag.Reason)
+	}
+	return c.done, c.lag.Reason
+}
+
+// lag compares this node with the master's catalog.
+func (s *serving) lag(ctx context.Context) startup.Lag {
+	status, err := s.client.Status(ctx)
+	conf := &raftpb.ConfState{}
+	if err != nil || status.Unchecked || proto.Unmarshal(status.ConfState, conf) != nil {
+		return startup.Lag{Reason: "no master answers"}
+	}
+	c, id := &s.catchUp, s.data.Dir.Identity()
+	c.target = cmp.Or(c.target, status.Applied)
+	return startup.Behind(startup.Input{
+		Node: string(id.NodeID), Incarnation: id.Incarnation, Status: status, Voters: conf.Voters,
+		Learners: conf.Learners, LogBehind: c.target - min(c.target, s.describeLog(ctx).GetApplied()),
+	})
+}
+
+// describeLog returns the state of this node's log, or nil.
+func (s *serving) describeLog(ctx context.Context) *messages.DescribeLogReply {
+	return askActor[*messages.DescribeLogReply](ctx, s, actors.Log(s.node), &messages.DescribeLog{})
+}

@@ -1,0 +1,71 @@
+package serve
+
+import (
+	"context"
+	"net"
+	"os"
+	"strings"
+	"time"
+)
+
+const (
+	// startPatience is how long 'systemctl start' waits for a node to serve. It must return all the same if the node
+	// waits for other nodes or for init, because the caller may start those next.
+	startPatience = 5 * time.Second
+	notifyEvery   = 200 * time.Millisecond
+)
+
+// notifySystemd reports the state of the node as sd_notify(3) describes, if systemd asks for that. It reports that the
+// node is stopping when ctx ends.
+func (s *serving) notifySystemd(ctx context.Context) (stop func()) {
+	socket := os.Getenv("NOTIFY_SOCKET")
+	if socket == "" {
+		return func() {}
+	}
+	running, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for began, last := time.Now(), ""; running.Err() == nil; {
+			if state := systemdState(s.state.Load(), time.Since(began)); state != last {
+				last = state
+				s.notify(socket, state)
+			}
+			select {
+			case <-running.Done():
+			case <-time.After(notifyEvery):
+			}
+		}
+		if ctx.Err() != nil { // not for a node that halts: it may start again in this process
+			s.notify(socket, "STOPPING=1\nSTATUS=stopping")
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+func systemdState(r *readiness, age time.Duration) string {
+	if r.ok {
+		return "READY=1\nSTATUS=serving"
+	}
+	status := "STATUS=" + strings.ReplaceAll(r.reason, "\n", " ")
+	if age >= startPatience {
+		return "READY=1\n" + status
+	}
+	return status
+}
+
+// notify connects for each message, because systemd may have been restarted.
+func (s *serving) notify(socket, state string) {
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket})
+	if err == nil {
+		defer conn.Close()
+		_ = conn.SetWriteDeadline(time.Now().Add(startPatience)) // fails only on a closed socket
+		_, err = conn.Write([]byte(state))
+	}
+	if err != nil {
+		s.log.Warn("systemd cannot be notified", "error", err)
+	}
+}

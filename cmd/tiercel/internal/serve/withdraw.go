@@ -1,0 +1,58 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"tiercel/actors"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// handOverTimeout bounds the transfer of the lead. After it, the other voters elect a master as after a crash.
+const handOverTimeout = 5 * time.Second
+
+// withdraw prepares a clean stop: the node reports that it is not ready, hands the lead over, and serves on until
+// --shutdown-delay has passed.
+func (s *serving) withdraw() {
+	s.http.BeginShutdown()
+	delay := time.After(s.cfg.ShutdownDelay)
+	s.handOver()
+	<-delay
+}
+
+// handOver transfers the lead to the best candidate, if this node has it, and waits until that one leads.
+func (s *serving) handOver() {
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	defer cancel()
+	if !s.describeLog(ctx).GetLeading() || s.node.Stats().LinksUp == 0 {
+		return
+	}
+	reply, err := s.client.Ask(ctx, &messages.DescribeMaster{})
+	master, _ := reply.(*messages.DescribeMasterReply)
+	done := err == nil && poll(ctx, func() bool {
+		if log := s.describeLog(ctx); log.GetLeader() != 0 && log.Leader != log.RaftId {
+			s.log.Info("the lead was handed over")
+			return true
+		}
+		return !s.offerLead(ctx, master.GetCandidates())
+	})
+	if !done {
+		s.log.Warn("the lead was not handed over in time; the other nodes will elect a master")
+	}
+}
+
+// offerLead starts a transfer to the first candidate that has caught up. It returns false if no candidate runs.
+func (s *serving) offerLead(ctx context.Context, candidates []*messages.Candidate) (anyRuns bool) {
+	for _, c := range candidates {
+		if c.Refusal != "" || !s.node.Connected(model.NodeID(c.Node)) {
+			continue
+		}
+		anyRuns = true
+		transfer := &messages.TransferLeadership{RaftId: c.RaftId}
+		if askActor[*messages.TransferLeadershipReply](ctx, s, actors.Log(s.node), transfer).GetError() == nil {
+			break
+		}
+	}
+	return anyRuns
+}

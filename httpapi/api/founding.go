@@ -1,0 +1,10 @@
+package api
+
+// Founding is the answer to POST /cluster/init.
+type Founding struct {
+	ClusterID string `json:"cluster_id"`
+	// Already is true if the cluster existed before the request.
+	Already bool `json:"already"`
+	// NotJoined has the addresses of the nodes that had not joined the new cluster when the answer was due.
+	NotJoined []string `json:"not_joined,omitempty"`
+}
