@@ -91,7 +91,7 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeInvalidArgument, op, "this version knows no message %q", e.GetType())
 	}
 	msg := typ.New().Interface()
-	if err := proto.Unmarshal(e.GetPayload(), msg); err != nil {
+	if err := messages.UnmarshalShared(e.GetPayload(), msg); err != nil {
 		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeCorrupt, op, "the %s cannot be decoded: %w", e.GetType(), err)
 	}
 	return msg, nil, nil

@@ -9,8 +9,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/experimental"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -30,16 +28,6 @@ const (
 	// bulkSendTimeout ends a stream on which nothing moves.
 	bulkSendTimeout = 20 * time.Second
 )
-
-// gRPC clears a whole buffer before each use, and by default has none between 32 KiB and 1 MiB: the size of most group
-// commits. Its pool can be replaced only at the start of the program.
-func init() {
-	pool, err := mem.NewBinaryTieredBufferPool(8, 12, 14, 15, 16, 17, 18, 19, 20, 21, 22)
-	if err != nil {
-		panic(err) // the sizes are constants
-	}
-	experimental.SetDefaultBufferPool(pool)
-}
 
 // bulks are the lanes by address.
 type bulks struct {
@@ -186,7 +174,7 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	defer cancel()
 	watchdog := time.AfterFunc(connectTimeout, cancel)
 	defer watchdog.Stop()
-	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, bulkMethod)
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, bulkMethod, grpc.ForceCodecV2(newBulkCodec()))
 	if err != nil {
 		return err
 	}

@@ -64,6 +64,7 @@ func (n *Node) serverOptions() []grpc.ServerOption {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: keepaliveInterval / 2, PermitWithoutStream: true}),
 		grpc.UnaryInterceptor(refuseUnary),
+		grpc.ForceServerCodecV2(newBulkCodec()),
 		grpc.UnknownServiceHandler(n.carry),
 		grpc.InitialWindowSize(bulkWindowBytes),
 		grpc.InitialConnWindowSize(2 * bulkWindowBytes),
