@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -28,7 +29,7 @@ func startEcho() (*server, error) {
 	return s, nil
 }
 
-// serveEcho answers PUT with 201 and GET with the body last put, and keeps nothing else.
+// serveEcho answers PUT with 201 and GET with 4 KiB, and keeps nothing.
 func serveEcho(ready func(address string)) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -44,8 +45,10 @@ func echo(ctx *fasthttp.RequestCtx) {
 		ctx.SetBodyString(fmt.Sprintf(`{"size_bytes":%d}`, len(ctx.PostBody())))
 		return
 	}
-	ctx.SetBodyString("ok")
+	ctx.SetBody(echoed[:])
 }
+
+var echoed [4 << 10]byte
 
 // appender is bare group commit: all that has queued while the last batch was
 // being synced is written and synced at once.
@@ -124,4 +127,24 @@ func runAppender(dir string, size, writers int, warmUp, duration time.Duration) 
 	close(a.wake)
 	committer.Wait()
 	return m, err
+}
+
+// runSequential measures one writer that appends pieces of 8 MiB to a file in dir, and syncs after each.
+func runSequential(dir string, duration time.Duration) (measurement, error) {
+	file, err := os.Create(filepath.Join(dir, "sequential"))
+	if err != nil {
+		return measurement{}, fmt.Errorf("create the baseline's file: %w", err)
+	}
+	piece := make([]byte, 8<<20)
+	fillRandom(piece, 2)
+	m, err := loop{
+		name: "baseline: one sequential writer, 8 MiB", connections: 1, duration: duration, sync: "fdatasync each",
+		op: func(*worker, uint64) (int64, string) {
+			if _, err := file.Write(piece); err != nil || datasync(file) != nil {
+				return 0, codeNoAnswer
+			}
+			return int64(len(piece)), ""
+		},
+	}.run()
+	return m, errors.Join(err, file.Close())
 }

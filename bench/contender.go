@@ -27,7 +27,7 @@ type contender struct {
 
 // startContender starts the nodes of a program below dir.
 func startContender(p program, w work, dir string) (*contender, error) {
-	c := &contender{program: p, work: w, set: newFileSet("/bench/"+w.key+"/", w.size, 1, 64)}
+	c := &contender{program: p, work: w, set: newFileSet("/bench/"+w.key+"/", w.size, max(1, w.tier), 64)}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("make a data directory: %w", err)
 	}

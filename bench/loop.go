@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -221,4 +222,13 @@ func (l loop) usage(fresh bool) (used, error) {
 	}
 	u.peak, err = l.server.memory("VmHWM")
 	return u, err
+}
+
+// runWithoutFailures is run for work in which every operation must succeed.
+func (l loop) runWithoutFailures() (measurement, error) {
+	m, err := l.run()
+	if err == nil && m.failed() > 0 {
+		err = fmt.Errorf("requests failed: %s", m.failureList())
+	}
+	return m, err
 }

@@ -20,6 +20,8 @@ const usage = `usage: bench <command> [flags]
              one workload on a running server (--server)
   million    many small files: memory and disk per file, time to restart
   largefile  one huge file in and out: speed and peak memory
+  growth     whether writes, reads and listings get slower as the catalog grows
+  jobs       the p99 of writes beside a snapshot, a scrub and a rebalance
   s3         the same work over REST and over S3, by turns
   master     what thousands of simulated workers cost the master
   link       two linked clusters: lag, throughput, cost for clients
@@ -61,6 +63,10 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return millionCommand(w, rest)
 	case "largefile":
 		return largeFileCommand(w, rest)
+	case "growth":
+		return growthCommand(w, rest)
+	case "jobs":
+		return jobsCommand(w, rest)
 	case "batch":
 		return batchCommand(w, rest)
 	case "s3":

@@ -53,26 +53,31 @@ func runSuite(ctx context.Context, options suiteOptions) (results []measurement,
 }
 
 // baselines measures the machine without Tiercel.
-func (s *suite) baselines(dir string) error {
+func (s *suite) baselines(dir string) (err error) {
 	echoServer, err := startEcho()
 	if err != nil {
 		return err
 	}
 	set := newFileSet("/bench/echo/", 4<<10, 0, 64)
-	m, err := loop{
+	bare := loop{
 		name: "baseline: HTTP alone (fasthttp), 4 KiB", sync: "none", addr: echoServer.http, connections: 64,
 		warmUp: s.options.warmUp, duration: s.options.duration, timeout: time.Minute, op: put(set), server: &echoServer.process,
-	}.run()
+	}
+	bareGet := bare
+	bareGet.name, bareGet.op = "baseline: HTTP alone, GET of 4 KiB", fetch(set.path(0))
 	// It has nothing to lose, and SIGTERM has no handler there.
-	if err := errors.Join(err, echoServer.stop(syscall.SIGKILL)); err != nil {
-		return err
+	defer func() { err = errors.Join(err, echoServer.stop(syscall.SIGKILL)) }()
+	for _, measure := range []func() (measurement, error){
+		bare.run, bareGet.run,
+		func() (measurement, error) { return runAppender(dir, 4<<10, 64, s.options.warmUp, s.options.duration) },
+		func() (measurement, error) { return runSequential(dir, s.options.duration) },
+	} {
+		m, err := measure()
+		if err != nil {
+			return err
+		}
+		s.add(m)
 	}
-	s.add(m)
-	m, err = runAppender(dir, 4<<10, 64, s.options.warmUp, s.options.duration)
-	if err != nil {
-		return err
-	}
-	s.add(m)
 	return nil
 }
 

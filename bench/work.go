@@ -14,6 +14,7 @@ type work struct {
 	size        int    // of each file
 	reads       uint64 // files that are stored first, to be read; 0: it writes
 	files       int    // carried by one request
+	tier        int    // 0: tier 1
 }
 
 // works are all workloads. Writes are of tier 1: durable when they are acknowledged.
@@ -23,7 +24,10 @@ var works = []work{
 	{key: "get4k", name: "GET 4 KiB", connections: 64, nodes: 1, size: 4 << 10, files: 1, reads: 4000},
 	{key: "put8m", name: "PUT 8 MiB", connections: 4, nodes: 1, size: 8 << 20, files: 1},
 	{key: "get8m", name: "GET 8 MiB", connections: 4, nodes: 1, size: 8 << 20, files: 1, reads: 16},
+	{key: "far64m", name: "GET 64 MiB, one copy in three nodes", connections: 1, nodes: 3, size: 64 << 20, files: 1, reads: 6, tier: 3},
+	{key: "put64m", name: "PUT 64 MiB", connections: 1, nodes: 1, size: 64 << 20, files: 1},
 	{key: "batch4k", name: "POST /batch, 1,000 × 4 KiB", connections: 1, nodes: 1, size: 4 << 10, files: 1000},
+	{key: "cluster8m", name: "PUT 8 MiB, three nodes", connections: 3, nodes: 3, size: 8 << 20, files: 1},
 	{key: "cluster4k", name: "PUT 4 KiB, three nodes", connections: 64, nodes: 3, size: 4 << 10, files: 1},
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math/rand/v2"
 	"strconv"
 )
@@ -150,6 +151,14 @@ func list(s *fileSet, stored []uint64) operation {
 			return 0, codeWrongContent
 		}
 		return a.length, ""
+	}
+}
+
+// fetch gets the same path again and again, and drops the answer.
+func fetch(path string) operation {
+	return func(w *worker, _ uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "GET", path: path, sink: io.Discard})
+		return a.length, failure(a, err, 200)
 	}
 }
 
