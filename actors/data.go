@@ -15,26 +15,25 @@ import (
 	"tiercel/store/wal"
 )
 
-// Data is an opened data directory: what a node remembers.
+// Data is an opened data directory, which holds all durable state of a node.
 type Data struct {
 	Dir     *datadir.Dir
 	Volumes *volume.Store
 	// LogSegmentBytes is the size of one segment of the log; 0: store's default.
 	// It may be set before Start.
 	LogSegmentBytes int64
-	// GaveUp is what this start has done with a log that the node may not follow any more; nil: nothing.
+	// GaveUp is set if this start gave up a log that the node may no longer follow.
 	GaveUp *recovery.GivenUp
 
-	wal *wal.Log // of the newest life of the log actor
+	wal *wal.Log // opened by the latest start of the log actor
 }
 
-// firstTerm is that of the first snapshot of a founder, at snapshot.FirstIndex.
+// firstTerm is the term of a founder's first snapshot, at snapshot.FirstIndex.
 const firstTerm = 1
 
-// OpenData opens a data directory, or makes a new one: the founder's of a cluster,
-// or with joins that of a node which has to be taken in by one. Damaged volumes are
-// reported when the worker is asked, not here; they do not stop the others. A directory
-// that has lost its log is refused, as corrupt, and stays as it is.
+// OpenData opens or creates a data directory. A new directory founds a cluster, unless joins is set. Damaged volumes
+// cause no error here; the worker reports them later. A directory that has lost its log is refused as corrupt and left
+// unchanged.
 func OpenData(fs vfs.FS, random io.Reader, joins bool) (*Data, error) {
 	dir, err := datadir.OpenToStart(fs, random, joins)
 	if err != nil {
@@ -48,7 +47,7 @@ func OpenData(fs vfs.FS, random io.Reader, joins bool) (*Data, error) {
 		err = d.prepare()
 	}
 	if err != nil {
-		_ = dir.Close() // the first error is the one to tell
+		_ = dir.Close() // report the first error
 		return nil, err
 	}
 	return d, nil
@@ -59,7 +58,7 @@ func (d *Data) prepare() error {
 	if err != nil {
 		return err
 	}
-	// A node that joins begins with nothing: the log comes from the others, if ever.
+	// A joining node starts without a snapshot. It receives the log if it becomes a learner or voter.
 	if len(snapshots) == 0 && !d.Dir.Identity().Joined {
 		if err := d.firstSnapshot(); err != nil {
 			return err
@@ -69,8 +68,8 @@ func (d *Data) prepare() error {
 	return err
 }
 
-// found turns the directory of a node that waits for a cluster into that of a founder. The change of node.yaml decides:
-// after a crash behind it, the next start writes the first snapshot.
+// found turns the directory of a node that waits for a cluster into that of a founder. The change of node.yaml is the
+// commit point: if the node crashes after it, the next start writes the first snapshot.
 func (d *Data) found(cluster model.ClusterID) error {
 	err := d.Dir.UpdateNode(func(n *datadir.NodeFile) {
 		if n.ClusterID == "" {
@@ -83,7 +82,7 @@ func (d *Data) found(cluster model.ClusterID) error {
 	return d.firstSnapshot()
 }
 
-// firstSnapshot makes the beginning of a log: datadir.LostLog has said that it is one.
+// firstSnapshot writes the empty snapshot that starts a new log. datadir.LostLog has already ruled out a lost log.
 func (d *Data) firstSnapshot() error {
 	conf, err := messages.MarshalDeterministic(&raftpb.ConfState{Voters: []uint64{d.Dir.Identity().RaftID}})
 	if err != nil {
@@ -96,22 +95,22 @@ func (d *Data) firstSnapshot() error {
 	return out.Finish()
 }
 
-// holdsLog reports whether this node was ever a member of the log. Asked of the disk:
-// a newcomer becomes one while it runs.
+// holdsLog reports whether this node was ever a member of the log. It reads the disk, because a running node can become
+// one.
 func (d *Data) holdsLog() (bool, error) {
 	snapshots, err := snapshot.List(d.Dir.FS)
 	return !d.Dir.Identity().Joined || len(snapshots) > 0, err
 }
 
-// openWAL opens the log, after closing the one of an earlier life of the log
-// actor, whose last append may still be under way.
+// openWAL opens the write-ahead log. After a restart of the log actor it first closes the previous instance, whose last
+// append may still be running.
 func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 	if d.wal != nil {
-		_ = d.wal.Close() // what it had not acknowledged, nobody relies on
+		_ = d.wal.Close() // only unacknowledged appends can be affected
 		d.wal = nil
 	}
-	// Again, for a log actor that was restarted; and before a log is begun, or the next
-	// start would find one.
+	// Check again, because the log actor may have restarted. Check before wal.Open, which would create a new log and
+	// hide the loss from the next start.
 	if err := datadir.RefuseLostLog(d.Dir.FS, d.Dir.Identity()); err != nil {
 		return nil, nil, err
 	}
@@ -121,8 +120,8 @@ func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 	}
 	d.wal = w
 	if rec.Last != 0 || d.Dir.Identity().Joined {
-		// A node that joined and has no snapshot has never held the log; with one, it was on
-		// its way to install it. The log actor goes on from there.
+		// A node that joined and has no snapshot has never held the log. If it has a snapshot, it stopped while
+		// installing it. The log actor handles both cases.
 		return w, rec, nil
 	}
 	if err := w.Reset(snapshot.FirstIndex, firstTerm); err != nil {

@@ -16,7 +16,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Takeover is what a take-over by hand does, or would do.
+// Takeover is the result or the plan of a manual takeover.
 type Takeover struct {
 	Node       model.NodeID
 	ClusterID  model.ClusterID
@@ -27,17 +27,16 @@ type Takeover struct {
 	Voted      bool   // this node was a voter, not a standby
 	// Superseded are the Raft ids of the members that are left behind for good.
 	Superseded []uint64
-	// Left is what only these hold; nil: it could not be counted, and LeftUnknown says why.
+	// Left counts the data that only the superseded nodes hold. If it is nil, LeftUnknown says why counting failed.
 	Left        *recovery.Left
 	LeftUnknown string
 	// LastWritten is when the newest entry here was proposed; zero: not known.
 	LastWritten time.Time
 }
 
-// TakeOver makes the stopped node of a data directory the only voter of its cluster,
-// one generation higher, with what its own log holds (docs/design.md "Voters"). It is for a
-// cluster whose other voters are gone for good: should one of them still run, there
-// are two clusters from then on. apply false only plans.
+// TakeOver makes the stopped node of a data directory the only voter of its cluster, one generation higher, based on
+// its own log (docs/design.md "Voters"). It is for a cluster whose other voters are gone for good. If one of them still
+// runs, the cluster splits in two. If apply is false, it only returns the plan.
 //
 // Errors are model.Error: unavailable when the directory is in use, corrupt when it is
 // damaged, conflict when there is nothing to take over or this node may not.
@@ -65,8 +64,8 @@ func TakeOver(fs vfs.FS, random io.Reader, apply bool) (_ *Takeover, err error) 
 	})
 }
 
-// read finds out where the log of a directory ends and who its members are there. What
-// is to be gone on with is made durable on the way; a plan changes nothing.
+// read finds the end of the directory's log and the log's members at that point. If apply is set it also makes the log
+// durable; otherwise it changes nothing.
 func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 	const op = "take over"
 	node := dir.Identity()
@@ -86,7 +85,7 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 	if err := t.judge(end.Conf, node.RaftID); err != nil {
 		return err
 	}
-	// What it costs is worth a try; that it is not known keeps nobody from the only way.
+	// Best effort: a failure to count the loss must not block the takeover.
 	if t.Left, err = recovery.LeftBehind(op, dir.FS, node.RaftID, t.Superseded); err != nil {
 		t.LeftUnknown = err.Error()
 	}

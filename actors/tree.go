@@ -28,13 +28,13 @@ type Options struct {
 	HeartbeatTicks     int
 	ElectionTicks      int
 	SnapshotEveryBytes int64 // of log between two catalog snapshots
-	SnapshotChunkBytes int   // walked in one go
+	SnapshotChunkBytes int   // collected in one step
 	MaxVolumeBytes     uint64
 	ReserveBytes       uint64 // of the disk kept free of new content
 	CapacityBytes      uint64 // cap on what is used; 0: the whole file system
 	FileSystem         string // under the data directory, unique among all machines; empty: not known
 	ReportEvery        time.Duration
-	DefaultBudget      time.Duration // of a request that names none
+	DefaultBudget      time.Duration // timeout of a request that sets none
 	QueueBytes         int64
 	UploadIdle         time.Duration
 	VolumesOpen        int    // per tier
@@ -43,32 +43,32 @@ type Options struct {
 	IdempotencyKeys    uint32 // remembered per tenant
 	Worker             *messages.WorkerRow
 	HeartbeatInterval  time.Duration        // of a worker to the master; the master's is Tick × HeartbeatTicks
-	Join               []string             // rpc addresses of nodes of the cluster, hints where to ask
+	Join               []string             // rpc addresses to contact for joining
 	Discovers          bool                 // Discovered will be called with more of them
-	AppendPatience     time.Duration        // of a volume's primary for a follower
-	BrakeShare         float64              // of the workers, missing at once, that hold mass repair
+	AppendPatience     time.Duration        // primary's timeout for a follower
+	BrakeShare         float64              // share of missing workers for the storm brake
 	ArchiveEvery       time.Duration        // between two pieces of the commit journal; 0: no archive of the catalog
 	CheckpointAfter    int                  // pieces of journal; 0: the default
 	HandOverAfter      int                  // heartbeat intervals until the lead goes to a better candidate; 0: never
-	Failover           bool                 // voters may be more than one
+	Failover           bool                 // allows more than one voter
 	Settings           *messages.Settings   // of a new cluster
 	License            *messages.SetLicense // of a new cluster, verified; nil: none, which is the level free
-	LicenseKeys        signed.Keys          // whose licences are believed later
+	LicenseKeys        signed.Keys          // trusted to sign licences
 	// Knows is the newest cluster version of this program: upgrade.Newest, or less for the older nodes of
 	// a simulation.
 	Knows uint32
-	// DiskBusy is for how long the disk has had work, by the system's counters; it may
-	// block. Nil, or false: what the volumes did to it is what counts.
+	// DiskBusy returns the disk's total busy time according to the operating system. It may block. If it is nil or
+	// returns false, the write time of the volumes is used instead.
 	DiskBusy func() (time.Duration, bool)
-	// Notices are what operators should know about this node, beside what its start found out. Nil: nothing.
+	// Notices, if not nil, returns messages about this node for operators, in addition to those from startup.
 	Notices func() []string
-	// Announced hears whether the node can serve, and why not.
+	// Announced is called with whether the node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
-	// CatalogLoaded hears of the state machine; for the simulator's checkers.
+	// CatalogLoaded passes each loaded state machine to the simulator's checkers.
 	CatalogLoaded func(cat *rules.Catalog, conf func() *raftpb.ConfState)
 }
 
-// DefaultOptions are those of a node in production.
+// DefaultOptions returns the options of a production node.
 func DefaultOptions() Options {
 	return Options{
 		Tick: 50 * time.Millisecond, HeartbeatTicks: 10, ElectionTicks: 45,
@@ -114,9 +114,8 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	})
 }
 
-// Discovered tells a started node rpc addresses at which discovery saw others, and is
-// called again now and then: a node that is just starting may miss it. It may be
-// called from any goroutine.
+// Discovered gives a started node the rpc addresses that discovery found. Call it periodically, because a node that is
+// still starting may miss the message. It is safe to call from any goroutine.
 func Discovered(rt runtime.Host, addresses []string) {
 	rt.System().Root.Send(rt.Local(memberPath), &messages.DiscoveredPeers{Addresses: addresses})
 }
@@ -127,7 +126,7 @@ func MemberAt(rt runtime.Runtime, address string) *actor.PID { return rt.PeerAt(
 // Log returns the log actor of this node.
 func Log(rt runtime.Runtime) *actor.PID { return rt.Local(logPath) }
 
-// tree is what the actors of one node are made of.
+// tree holds the dependencies of a node's actors.
 type tree struct {
 	rt   runtime.Runtime
 	data *Data
@@ -135,7 +134,7 @@ type tree struct {
 	boot uint64 // random per process
 }
 
-// masterInterval is that of the leader's heartbeats and of the master's word.
+// masterInterval returns the interval of the leader's heartbeats and of the master's announcements.
 func (o *Options) masterInterval() time.Duration {
 	return time.Duration(o.HeartbeatTicks) * o.Tick
 }
@@ -152,9 +151,9 @@ func (t *tree) member() runtime.Actor {
 
 func (t *tree) children() []node.Child {
 	data, opt := t.data, t.opt
-	id := data.Dir.Identity() // what is asked for here does not change
+	id := data.Dir.Identity() // the fields used here never change
 	takeover := logconf.Takeover{At: id.TakenOverAt, Self: id.RaftID}
-	lives := uint64(0) // of the gateway: each opens a session that ends the one before
+	lives := uint64(0) // gateway starts; each new session ends the previous one
 	return []node.Child{
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
@@ -190,7 +189,7 @@ func (t *tree) children() []node.Child {
 	}
 }
 
-// notices are what operators should know about this node.
+// notices returns messages about this node for operators.
 func (t *tree) notices() (out []string) {
 	if g := t.data.GaveUp; g != nil {
 		out = append(out, g.Notice())
@@ -201,7 +200,7 @@ func (t *tree) notices() (out []string) {
 	return out
 }
 
-// volumePath is where a volume's actor is on each of its members.
+// volumePath returns the path of a volume's actor, which is the same on all members.
 func volumePath(volume, generation uint64) string {
 	return fmt.Sprintf("%s/volume/%d.%d", WorkerPath, volume, generation)
 }

@@ -14,18 +14,17 @@ import (
 	"tiercel/store/snapshot"
 )
 
-// Config is what the catalog is told by the tree.
+// Config configures the catalog.
 type Config struct {
 	Path            string // of this actor, on every node
 	LogPath         string
-	CoordinatorPath string // hears the outcome of commands that this node proposed
-	// ChunkBytes of a snapshot are walked in one go; writes wait no longer than that.
+	CoordinatorPath string // receives the outcomes of commands that this node proposed
+	// ChunkBytes is how much of a snapshot is collected in one step. Writes wait for at most one step.
 	ChunkBytes int
-	// Loaded hears of the state machine each time it has been loaded: the
-	// simulator's checkers look at it, and at the voters, between two messages. Nil:
-	// nobody looks.
+	// Loaded, if not nil, is called each time the state machine has been loaded. The simulator's checkers use it to
+	// inspect the catalog and the voters between messages.
 	Loaded func(cat *rules.Catalog, conf func() *raftpb.ConfState)
-	// Joined says that an empty directory is the beginning of a node that joins.
+	// Joined is set on a node that joined its cluster. Such a node may start without a snapshot.
 	Joined   bool
 	Takeover logconf.Takeover
 	Knows    uint32 // newest cluster version of this program
@@ -45,7 +44,7 @@ type Catalog struct {
 
 	term    uint64
 	conf    *raftpb.ConfState // voters at the applied index
-	syncing bool              // just loaded: the log may still send what follows a state we had before
+	syncing bool              // just loaded: the log may still send entries for the previous state
 	waiting []waitingLookup
 	snap    *snapshotting
 	fetch   *fetching
@@ -53,7 +52,7 @@ type Catalog struct {
 	pins    pins // snapshots that are being read
 
 	membersChanged bool
-	registrations  []string // nodes, of the entries being applied
+	registrations  []string // nodes registered by the current batch of entries
 }
 
 type waitingLookup struct {
@@ -102,11 +101,10 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// onApply applies entries in order. Those at or below the applied index were
-// applied before a restart of the log and are passed over.
+// onApply applies entries in order. It skips entries that are already applied, which a restarted log may send again.
 func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 	if c.cat == nil {
-		return // still loading; the log delivers again when we say where we stand
+		return // still loading; the log resends after CatalogLoaded
 	}
 	done := &messages.CommandsApplied{}
 	c.cat.Begin()
@@ -117,7 +115,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 		if e.Index != c.cat.Applied()+1 {
 			c.cat.End()
 			if c.syncing {
-				return // the log has been told where we stand and begins again from there
+				return // the log will resend from the applied index that we reported
 			}
 			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "apply", "entry %d came after %d", e.Index, c.cat.Applied()))
 			return
@@ -146,7 +144,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 	c.answerWaiting(ctx)
 }
 
-// applyOne applies one entry; the outcome is nil when nobody here waits for it.
+// applyOne applies one entry. The outcome is nil unless this node proposed the command and expects a reply.
 func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*messages.CommitOutcome, error) {
 	if e.Kind != raftNormal || len(e.Data) == 0 {
 		// Raft's own entries change nothing but the voters and the applied index.

@@ -1,10 +1,8 @@
-// Package catalog is the actor around the deterministic state machine of
-// cluster/catalog: it applies what the log hands it, answers lookups, and walks
-// snapshots to disk piece by piece so that writes never wait for one.
+// Package catalog is the actor around the deterministic state machine of cluster/catalog: it applies committed log
+// entries, answers lookups, and writes snapshots in chunks so that writes never wait for a whole snapshot.
 //
-// It owns the index in memory and the files in snapshots/. It refuses nothing by
-// itself: judgement is in cluster/catalog. A command it does not know halts the
-// node rather than being skipped.
+// It owns the index in memory and the files in snapshots/. The rules that accept or refuse a command are in
+// cluster/catalog. An unknown command is never skipped: it halts the node.
 //
 // Invariants: entries are applied once and in order; a lookup is answered only at
 // or above the applied index it asks for; a snapshot counts only after it was

@@ -12,11 +12,11 @@ import (
 	"tiercel/store/snapshot"
 )
 
-// fetching is a leader's snapshot on its way in: its file comes piece by piece,
-// is verified as a whole, and only then takes the place of our state.
+// fetching is a download of the leader's snapshot. The file arrives in pieces, and replaces the local state only after
+// all of it is verified.
 type fetching struct {
 	ask    *messages.InstallSnapshot
-	number uint64 // of this fetch; answers to an earlier one are not ours
+	number uint64 // identifies this fetch; replies to earlier ones are ignored
 	offset uint64
 	heard  time.Time
 	busy   bool // a piece is being written, or the whole verified
@@ -42,7 +42,7 @@ type installed struct {
 	state  *loaded
 }
 
-// onInstallSnapshot begins to fetch. State that is newer already is kept.
+// onInstallSnapshot starts to fetch a snapshot, unless the catalog has already applied its index.
 func (c *Catalog) onInstallSnapshot(ctx *runtime.Context, m *messages.InstallSnapshot) {
 	if c.cat != nil && c.cat.Applied() >= m.Index {
 		ctx.Reply(&messages.SnapshotInstalled{Index: m.Index})
@@ -140,7 +140,7 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 	})
 }
 
-// onInstalled takes the new state over: from here on it is what we have applied.
+// onInstalled replaces the catalog's state with the verified snapshot.
 func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	f := c.fetch
 	if f == nil || m.number != f.number {
@@ -167,7 +167,8 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	c.answerWaiting(ctx)
 }
 
-// replacedFrom returns where a master's state went on without what was applied here; 0: nowhere.
+// replacedFrom returns the index from which the snapshot's history differs from the entries applied here, or 0 if they
+// agree.
 func (c *Catalog) replacedFrom(l *loaded) uint64 {
 	if c.cat == nil || c.cat.Cluster().GetGeneration() != l.cat.Cluster().GetGeneration() {
 		return 0
@@ -181,7 +182,7 @@ func (c *Catalog) installFailed(ctx *runtime.Context, err error) {
 	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: index, Error: messages.FromError(err)})
 }
 
-// pieceRead is a piece on its way out.
+// pieceRead is a piece of a snapshot that is ready to be sent.
 type pieceRead struct {
 	to    *actor.PID
 	reply *messages.FetchSnapshotReply

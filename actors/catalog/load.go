@@ -32,15 +32,15 @@ func (c *Catalog) onStarted(ctx *runtime.Context) {
 	ctx.Offload(func() any { return load(fs, log, joined, knows) })
 }
 
-// load reads the newest snapshot that verifies. A damaged one is passed over for
-// the one before it, from which the log still goes on.
+// load reads the newest snapshot that verifies. If one is damaged it tries the previous one, whose later entries are
+// still in the log.
 func load(fs vfs.FS, log *slog.Logger, joined bool, knows uint32) *loaded {
 	indexes, err := snapshot.List(fs)
 	if err != nil {
 		return &loaded{err: err}
 	}
 	if len(indexes) == 0 && joined {
-		// It has never held the log.
+		// This node has never held the log.
 		ix := kv.NewIndex()
 		return &loaded{cat: rules.NewAs(ix, knows), ix: ix, conf: &raftpb.ConfState{}}
 	}
@@ -100,7 +100,7 @@ func (c *Catalog) onLoaded(ctx *runtime.Context, l *loaded) {
 	c.sayWhere(ctx)
 }
 
-// takeOver makes a verified state ours.
+// takeOver makes a verified state the current one.
 func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 	c.cat, c.ix, c.meta, c.term = l.cat, l.ix, l.meta, l.meta.Term
 	c.conf = logconf.Start(l.conf, l.meta.Index, c.cfg.Takeover)
@@ -113,7 +113,7 @@ func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 
 func (c *Catalog) onAttach(ctx *runtime.Context) {
 	if c.cat != nil {
-		c.tellMembers(ctx) // a log that was restarted knows nobody, and a learner does not speak first
+		c.tellMembers(ctx) // a restarted log knows no peers, and a learner never sends first
 		c.sayWhere(ctx)
 	}
 }

@@ -16,13 +16,13 @@ import (
 // manifestPage bounds the extents of one answer.
 const manifestPage = 4096
 
-// maxFindRows bounds the rows that one FindExtents looks at.
+// maxFindRows bounds the rows that one FindExtents scans.
 const maxFindRows = 1024
 
-// maxAffectedRows bounds those that one FindAffected does.
+// maxAffectedRows bounds the rows that one FindAffected scans.
 const maxAffectedRows = 2048
 
-// onLookup answers at or above the index asked for; until then it waits.
+// onLookup answers a lookup, or queues it until the catalog has applied MinApplied.
 func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 	if c.cat != nil && c.cat.Applied() >= m.MinApplied {
 		c.answer(ctx, ctx.Sender(), m)
@@ -148,8 +148,7 @@ func (c *Catalog) missing(m *messages.Stat, marker *messages.FileRow) error {
 	return err
 }
 
-// lost reports whether any extent is known to be gone, so that the reader is
-// told why instead of meeting a short file.
+// lost reports whether any extent is known to be gone, so that the reader gets an explanation instead of a short file.
 func (c *Catalog) lost(extents []*messages.Extent) bool {
 	for _, e := range extents {
 		if v, ok := c.cat.Volume(e.Volume); ok && len(v.Lost) > 0 && rules.ExtentState(v, e) != rules.ExtentOK {
@@ -175,7 +174,7 @@ func (c *Catalog) volumesOf(extents []*messages.Extent) []*messages.VolumeRow {
 	return rows
 }
 
-// away names the members of volumes that a reader need not wait for.
+// away returns the members of the volumes that are down or have left. Readers need not wait for them.
 func (c *Catalog) away(rows []*messages.VolumeRow) (nodes []string) {
 	for _, row := range rows {
 		for _, m := range row.Members {
@@ -219,7 +218,7 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 	}
 }
 
-// findExtents answers with one page of what names the volumes asked for.
+// findExtents returns one page of the extents that lie in the given volumes.
 func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsReply {
 	volumes := make(map[uint64]bool, len(m.Volumes))
 	for _, id := range m.Volumes {
@@ -230,13 +229,13 @@ func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsRepl
 	return reply
 }
 
-// findAffected answers with one page of the files that have content nobody can read.
+// findAffected returns one page of the files with unreadable content.
 func (c *Catalog) findAffected(m *messages.FindAffected) *messages.FindAffectedReply {
 	p := affected.Files(c.cat, m.Tenant, m.After, int(min(m.Rows, maxAffectedRows)), int(min(m.Limit, model.MaxListLimit)))
 	return &messages.FindAffectedReply{Header: messages.ReplyHeader(m.Header), Files: p.Files, Next: p.Next, Within: p.Within}
 }
 
-// describeVolumes answers with the rows there are.
+// describeVolumes returns the rows of the requested volumes, and omits unknown ones.
 func (c *Catalog) describeVolumes(m *messages.DescribeVolumes) *messages.DescribeVolumesReply {
 	reply := &messages.DescribeVolumesReply{Header: messages.ReplyHeader(m.Header)}
 	for _, id := range m.Volumes[:min(len(m.Volumes), manifestPage)] {
@@ -254,7 +253,7 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 	if m.OpenVolumesOnly {
 		volumes = slices.DeleteFunc(volumes, func(v *messages.VolumeRow) bool { return v.State != messages.VolumeState_OPEN })
 	}
-	conf, _ := messages.MarshalDeterministic(c.conf) // it was read from such bytes
+	conf, _ := messages.MarshalDeterministic(c.conf) // cannot fail: it was decoded from this format
 	return &messages.ClusterStatusReply{
 		Header: messages.ReplyHeader(m.Header), Cluster: c.cat.Cluster(), Totals: []*messages.TenantRow{c.cat.Totals()},
 		Volumes: volumes, ConfState: conf, WorkerNodes: nodes, Workers: workers,

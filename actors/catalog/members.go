@@ -6,8 +6,8 @@ import (
 	"tiercel/messages"
 )
 
-// registered tells of the workers that a batch of entries has registered; when more
-// than that may have changed, tellMembers tells of all.
+// registered sends the log the workers that a batch of entries has registered, or all workers if the membership may
+// have changed in other ways.
 func (c *Catalog) registered(ctx *runtime.Context) {
 	if c.membersChanged {
 		c.tellMembers(ctx)
@@ -25,8 +25,8 @@ func (c *Catalog) registered(ctx *runtime.Context) {
 	}
 }
 
-// tellMembers tells the log which node has which Raft id, and the network where each
-// node was when it was registered last. It may have moved since: the network keeps what is newer.
+// tellMembers sends the log each node's Raft id, and gives the runtime each node's last registered address. The runtime
+// ignores an address if it knows a newer one.
 func (c *Catalog) tellMembers(ctx *runtime.Context) {
 	c.membersChanged, c.registrations = false, c.registrations[:0]
 	out := &messages.LogMembers{}
@@ -50,8 +50,7 @@ func (c *Catalog) sendMembers(ctx *runtime.Context, out *messages.LogMembers) {
 	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), out)
 }
 
-// changesMembers reports whether a command may change who is where, beside one that
-// registers a worker.
+// changesMembers reports whether a command other than RegisterWorker may change the membership.
 func changesMembers(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_RemoveWorker, *messages.Command_RaiseGeneration, *messages.Command_Bootstrap:

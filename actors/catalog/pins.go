@@ -2,14 +2,13 @@ package catalog
 
 import "time"
 
-// pinFor is how long a snapshot stays after a piece of it was read: whoever fetches it
-// is not overtaken by newer ones.
+// pinFor is how long a snapshot is kept after a piece of it was read, so that it is not deleted during a download.
 const pinFor = 30 * time.Second
 
 // maxPins bounds how many old snapshots readers can keep.
 const maxPins = 4
 
-// pins are the snapshots that somebody reads, with the time of the newest piece.
+// pins maps the index of each snapshot that is being read to the time of the last read.
 type pins map[uint64]time.Time
 
 // hold notes that a snapshot is being read.
@@ -32,7 +31,7 @@ func (p *pins) sweep(now time.Time) {
 	}
 }
 
-// below is the index below which no snapshot is needed, given that of the previous one.
+// below returns the index of the oldest snapshot to keep: previous, or an older pinned one.
 func (p *pins) below(previous uint64, now time.Time) uint64 {
 	p.sweep(now)
 	for index := range *p {

@@ -8,13 +8,13 @@ import (
 const (
 	// maxTenantsPage bounds the tenants of one answer.
 	maxTenantsPage = 10_000
-	// maxSurveyRows bounds the rows that one SurveyUsage adds: applying waits for that.
+	// maxSurveyRows bounds the rows that one SurveyUsage counts, because no entry is applied meanwhile.
 	maxSurveyRows = 10_000
-	// maxDifferences bounds those of one answer.
+	// maxDifferences bounds the differences in one answer.
 	maxDifferences = 1000
 )
 
-// quotaStand answers how writes stand to their tenants' limits at the applied index.
+// quotaStand returns, for each write, its tenant's limit and usage and the bytes it would add, at the applied index.
 func (c *Catalog) quotaStand(m *messages.QuotaStand) *messages.QuotaStandReply {
 	r := &messages.QuotaStandReply{Header: messages.ReplyHeader(m.Header)}
 	for _, w := range m.Writes {
@@ -59,7 +59,7 @@ func (c *Catalog) listTenants(m *messages.ListTenants) *messages.ListTenantsRepl
 	return r
 }
 
-// surveyUsage goes on with a survey, and at its end answers with what it found.
+// surveyUsage runs one step of a usage survey, and returns the result after the last step.
 func (c *Catalog) surveyUsage(m *messages.SurveyUsage) *messages.SurveyUsageReply {
 	r := &messages.SurveyUsageReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
 	if err := c.cat.Err(); err != nil {

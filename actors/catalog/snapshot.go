@@ -10,8 +10,7 @@ import (
 	"tiercel/store/snapshot"
 )
 
-// snapshotting is one walk under way: chunk after chunk, each written off the
-// mailbox while applies go on.
+// snapshotting is a snapshot in progress. Its chunks are written outside the mailbox while entries are applied.
 type snapshotting struct {
 	to   *actor.PID
 	walk kv.Walk

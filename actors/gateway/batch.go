@@ -8,7 +8,7 @@ import (
 	"tiercel/messages"
 )
 
-// putBatch is the answer to a PutBatch as it comes together.
+// putBatch collects the outcomes of the items of a PutBatch.
 type putBatch struct {
 	from    *actor.PID
 	request uint64
@@ -16,10 +16,8 @@ type putBatch struct {
 	left    int
 }
 
-// onPutBatch takes all items in before any of them is begun, so that they ask for
-// their volume with one Begin, are appended with one message and committed with one:
-// what one put costs each replica, all of them cost together. Each is a write of its
-// own otherwise: it keeps the order of its path, is refused and repeated alone.
+// onPutBatch queues all items before it starts any, so that they share one Begin, one append and one commit message.
+// Otherwise each item is a separate write: it keeps the order of its path, and fails or is retried on its own.
 func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 	if len(m.Items) == 0 || len(m.Items) > model.MaxBatchGroupItems {
 		ctx.Reply(&messages.PutBatchReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(model.Errorf(model.CodeInvalidArgument, "put",
@@ -47,7 +45,7 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 	g.flushBegin(ctx)
 }
 
-// settle takes the outcome of item i, and answers when it was the last.
+// settle records the outcome of item i, and replies once all items have one.
 func (b *putBatch) settle(ctx *runtime.Context, i int, outcome *messages.PutReply) {
 	b.items[i] = outcome
 	if b.left--; b.left == 0 {

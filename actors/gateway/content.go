@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// Limits of one Begin, which must fit into a message. What has queued beyond them travels in the next.
+// Limits of one Begin, which must fit into a message. Further writes go into the next Begin.
 const (
 	maxBeginItems     = 1024
 	maxBeginPathBytes = runtime.MaxMessageBytes / 2
@@ -21,23 +21,23 @@ const (
 // retryBegin asks for a volume again after a short pause.
 type retryBegin struct{}
 
-// onRetryBegin lets those that were refused a volume ask again.
+// onRetryBegin requeues the writes that were refused a volume.
 func (g *Gateway) onRetryBegin(ctx *runtime.Context) {
 	g.begin = append(g.begin, g.later...)
 	g.later = nil
 	g.flushBegin(ctx)
 }
 
-// queueBegin asks for a volume for o's content with the next Begin. Whatever has
-// queued while one Begin is under way travels together in the next.
+// queueBegin asks for a volume for o's content with the next Begin. Writes that arrive while a Begin is in flight share
+// the next one.
 func (g *Gateway) queueBegin(ctx *runtime.Context, o *op) {
 	g.forgetVolume(ctx, o)
 	g.begin = append(g.begin, o)
 	g.flushBegin(ctx)
 }
 
-// elsewhere sends content whose volume failed to another one. Being granted one again
-// that was to be avoided means that there is no other: then it is asked after a pause.
+// elsewhere retries o on another volume after its volume failed. If the same volume has failed o before, the master has
+// no other, so the retry waits for retryPause.
 func (g *Gateway) elsewhere(ctx *runtime.Context, o *op) {
 	again := slices.Contains(o.avoid, o.volume)
 	o.avoid = appendUnique(o.avoid, o.volume)
@@ -50,13 +50,13 @@ func (g *Gateway) elsewhere(ctx *runtime.Context, o *op) {
 	ctx.After(retryPause, retryBegin{})
 }
 
-// forgetVolume takes back what was done for o's content.
+// forgetVolume resets o to needVolume and discards its extent and command.
 func (g *Gateway) forgetVolume(ctx *runtime.Context, o *op) {
 	g.to(ctx, o, needVolume)
 	o.extent, o.command, o.volume = nil, nil, 0
 	if o.sequence != 0 {
-		// Refused for good under this sequence. A second copy of it may still be on
-		// its way: its answer must not be taken for that of the next.
+		// The command was refused under this sequence. A duplicate may still be in flight, so o gets a new id: the
+		// duplicate's reply must not be mistaken for that of the retry.
 		g.window.done(o.sequence)
 		o.sequence = 0
 		delete(g.ops, o.id)
@@ -100,7 +100,7 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 	ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), m)
 }
 
-// resolveTier settles where the content goes: what was asked, or what the path says.
+// resolveTier sets the tier of o: the requested one, or else the tier of its path.
 func (g *Gateway) resolveTier(o *op) {
 	if o.upload != nil {
 		if o.upload.file.Tier == 0 {
@@ -124,7 +124,7 @@ func (g *Gateway) tierOf(f *messages.FileAttributes) model.Tier {
 	return g.tiers.For(f.Path)
 }
 
-// onBegun sends each content to the volume it was granted.
+// onBegun sends each body to the volume that the master granted.
 func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 	if m.Header.GetRequest() == g.beginReq {
 		g.beginReq = 0
@@ -197,8 +197,7 @@ type target struct {
 	primary            string
 }
 
-// appendTo sends content to a volume's primary and watches it: when its process is
-// gone, the content goes elsewhere at once.
+// appendTo sends content to a volume's primary and watches it, so that the writes are retried at once if it dies.
 func (g *Gateway) appendTo(ctx *runtime.Context, t target, m *messages.AppendRecords) {
 	pid := ctx.Runtime().Peer(model.NodeID(t.primary), g.cfg.VolumePath(t.volume, t.generation))
 	if key := pid.Address + "/" + pid.Id; g.watched[key] == 0 {
@@ -208,7 +207,7 @@ func (g *Gateway) appendTo(ctx *runtime.Context, t target, m *messages.AppendRec
 	ctx.RequestBulk(pid, m)
 }
 
-// onPrimaryGone sends what was on its way to a volume elsewhere.
+// onPrimaryGone retries the appends in flight to a dead primary on other volumes.
 func (g *Gateway) onPrimaryGone(ctx *runtime.Context, m *actor.Terminated) {
 	key := m.Who.Address + "/" + m.Who.Id
 	volume := g.watched[key]
@@ -220,15 +219,15 @@ func (g *Gateway) onPrimaryGone(ctx *runtime.Context, m *actor.Terminated) {
 	}
 }
 
-// refused handles an error on the way of the content. What another try can mend
-// is queued again, without the volume that failed; the rest is the answer.
+// refused handles an error from Begin or from an append, and reports whether o was requeued. The retry avoids a sealed
+// volume. An error that a retry cannot fix fails the write.
 func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
 	switch model.CodeOf(err) {
 	case model.CodeVolumeSealed:
 		o.avoid = appendUnique(o.avoid, o.volume)
 	case model.CodeUnavailable, model.CodeNoMaster, model.CodeStaleEpoch:
 	case model.CodeInsufficientReplicas:
-		o.refusal = err // the answer, should it last
+		o.refusal = err // returned if the deadline passes
 	default:
 		g.fail(ctx, o, err)
 		return false
@@ -239,7 +238,7 @@ func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
 	return true
 }
 
-// onAppended collects durable content and commits what is next in its lane.
+// onAppended records the new extents and commits the writes that are first in their lanes.
 func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsReply) {
 	var ready []*op
 	retry := false
@@ -292,7 +291,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 			o.command.ProposedUnixMs = ctx.WallClock().UnixMilli()
 		}
 		g.to(ctx, o, committing)
-		c := messages.CopyCommand(o.command) // what was sent before is not ours to change
+		c := messages.CopyCommand(o.command) // a message must not change after it was sent
 		c.LowWater, c.Reserved = g.window.low, g.settles(o)
 		if bytes += proto.Size(c); bytes > maxCommitBytes && len(m.Commands) > 0 {
 			ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), m)
@@ -305,7 +304,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 	}
 }
 
-// onCommitted takes the outcomes of commands.
+// onCommitted handles the outcomes of commands.
 func (g *Gateway) onCommitted(ctx *runtime.Context, m *messages.CommitReply) {
 	for _, out := range m.Outcomes {
 		if out.Proposal == g.openID {

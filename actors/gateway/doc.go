@@ -2,9 +2,8 @@
 // it batches writes to the master and to volumes, keeps the order of writes to one
 // path, retries under one logged session, and queues while there is no master.
 //
-// It owns a session in the log, the order of what it was given, and nothing
-// durable. It refuses what is malformed, what exceeds its queue, and what its
-// deadline has passed.
+// It owns a session in the log and the order of its requests, and stores nothing on disk. It refuses a request that is
+// malformed, does not fit into the queue, or is past its deadline.
 //
 // Invariants:
 //   - Writes to one path take effect in the order they came (invariant 9).

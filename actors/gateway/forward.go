@@ -13,25 +13,24 @@ import (
 	"tiercel/messages"
 )
 
-// forward is a question for an actor of the master on its way there.
+// forward is an operator's request that is being forwarded to an actor of the master.
 type forward struct {
 	from     *actor.PID
 	request  uint64
-	msg      messages.Headed // ours: a copy under our own number
+	msg      messages.Headed // a copy, with the gateway's own request number
 	kind     *messages.OperatorRequest
-	sent     *messages.MasterReady // the master that has it; nil: none
-	replaced time.Time             // since when there has been another master
-	sendBy   time.Time             // while no master takes it
+	sent     *messages.MasterReady // the master it was sent to; nil if not sent
+	replaced time.Time             // when a newer master was first seen
+	sendBy   time.Time             // when to give up if no master accepts it
 	deadline time.Time
 }
 
 const maxForwards = 1000
 
-// questionPatience is longer than a master takes to be replaced: who only asks how
-// things stand hears then that there is none.
+// questionPatience is how long a status query waits for a master. It is longer than a failover takes.
 const questionPatience = 5 * time.Second
 
-// orderPatience is the same for what changes something, which is worth a longer wait.
+// orderPatience is how long a request that changes something waits for a master.
 const orderPatience = 15 * time.Second
 
 // onOperator carries requests of operators to the master, and its replies back.
@@ -43,7 +42,7 @@ func (g *Gateway) onOperator(ctx *runtime.Context, m messages.Headed) {
 	}
 }
 
-// onForward passes a question on to the master, or keeps it until there is one.
+// onForward forwards a request to the master, or queues it until there is one.
 func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messages.OperatorRequest) {
 	now, budget := ctx.Now(), g.budget(m.GetHeader())
 	f := &forward{
@@ -75,8 +74,8 @@ func (g *Gateway) sendForward(ctx *runtime.Context, f *forward) {
 	}
 }
 
-// onForwarded passes the answer on. After no_master nothing was done, because the lead is on
-// its way to another node or the log is blocked for a moment: the master is asked again.
+// onForwarded relays the master's reply. It retries after no_master, which means that nothing was done because
+// leadership is moving or the log is briefly blocked.
 func (g *Gateway) onForwarded(ctx *runtime.Context, m messages.Answer) {
 	f := g.forwards[m.GetHeader().GetRequest()]
 	if f == nil {
@@ -92,7 +91,7 @@ func (g *Gateway) onForwarded(ctx *runtime.Context, m messages.Answer) {
 	ctx.Send(f.from, reply)
 }
 
-// sweepForwards sends what waits for a master and ends what is late.
+// sweepForwards sends queued requests to the master and fails the expired ones.
 func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 	for _, id := range slices.Sorted(maps.Keys(g.forwards)) {
 		f := g.forwards[id]
@@ -114,8 +113,7 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 	}
 }
 
-// answerLost reports whether the master that has f was replaced, and its answer would be here
-// by now.
+// answerLost reports whether the master that received f was replaced at least askPatience ago.
 func (g *Gateway) answerLost(f *forward, now time.Time) bool {
 	if f.sent == nil || !g.master.GetReady() || g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration {
 		return false
@@ -126,7 +124,7 @@ func (g *Gateway) answerLost(f *forward, now time.Time) bool {
 	return now.Sub(f.replaced) >= askPatience
 }
 
-// noMaster says that there was none in time, and what is known of why.
+// noMaster returns the error for a request that found no master in time, with the reason if it is known.
 func (g *Gateway) noMaster(op string) error {
 	if g.reason == "" {
 		return model.Errorf(model.CodeNoMaster, op, "no master answered within the time allowed")
@@ -138,7 +136,7 @@ func (g *Gateway) refuseForward(ctx *runtime.Context, f *forward, err error) {
 	ctx.Send(f.from, f.kind.Refusal(&messages.Header{Request: f.request}, messages.FromError(err)))
 }
 
-// pathOf is where an actor of the master is.
+// pathOf returns the path of an actor of the master.
 func (g *Gateway) pathOf(to messages.MasterActor) string {
 	switch to {
 	case messages.MasterActor_TO_REPAIR:

@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// Config is what the gateway is told by the tree.
+// Config configures the gateway.
 type Config struct {
 	// Paths, the same on every node.
 	CoordinatorPath string
@@ -24,29 +24,28 @@ type Config struct {
 	CatalogPath     string
 	MemberPath      string
 	VolumePath      func(volume, generation uint64) string
-	Incarnation     uint64 // of the session: grows with every life of this actor
-	// Announced hears whether this node can serve, and why not. Nil: nobody listens.
+	Incarnation     uint64 // of the session; grows with each restart of this actor
+	// Announced, if not nil, is called with whether this node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
 
-	DefaultBudget time.Duration // for requests that name none
-	QueueBytes    int64         // bodies held, queued and under way
-	UploadIdle    time.Duration // an upload that hears nothing for so long is dropped
+	DefaultBudget time.Duration // timeout of requests that set none
+	QueueBytes    int64         // limit on body bytes, queued and in flight
+	UploadIdle    time.Duration // an upload that is idle for this long is dropped
 }
 
-// Limits and patience.
+// Limits and timeouts.
 const (
 	maxOps       = 1 << 15
 	sweepEvery   = 100 * time.Millisecond
-	stepPatience = 3 * time.Second // then a step is repeated; repeating is harmless
-	// askPatience is that of a question that holds up all others of this gateway: for a
-	// session, and for volumes.
+	stepPatience = 3 * time.Second // timeout after which a step is retried; retries are safe
+	// askPatience is the timeout of the requests that block all writes of this gateway: OpenSession and Begin.
 	askPatience = 500 * time.Millisecond
-	// appendPatience is how long a volume's primary may be silent, before the content
-	// goes to another; a little more than that has for its followers.
+	// appendPatience is how long an append waits for the primary before it tries another volume. It is slightly longer
+	// than the primary's timeout for its followers.
 	appendPatience = 2 * time.Second
-	// maxBulkBytes of bodies go to a volume in one message.
+	// maxBulkBytes limits the body bytes in one message to a volume.
 	maxBulkBytes = 16 << 20
-	// maxCommitBytes of commands go to the master in one message.
+	// maxCommitBytes limits the command bytes in one message to the master.
 	maxCommitBytes = 600 << 10
 	retryPause     = 20 * time.Millisecond
 	maxUploads     = 4096
@@ -57,11 +56,11 @@ type Gateway struct {
 	cfg   Config
 	tiers *tier.Table
 
-	master   *messages.MasterReady // newest word of a master, nil before the first
+	master   *messages.MasterReady // latest announcement; nil before the first
 	reason   string                // why this node cannot serve; empty: it can
 	session  uint64
-	opening  time.Time // of the OpenSession under way
-	openID   uint64    // its number
+	opening  time.Time // when the pending OpenSession was sent
+	openID   uint64    // its proposal number
 	window   window
 	nextID   uint64
 	ops      map[uint64]*op
@@ -69,7 +68,7 @@ type Gateway struct {
 	lanes    map[string][]*op
 	held     int64 // body bytes in ops
 	begin    []*op // waiting for a volume
-	later    []*op // refused one; they ask again after a pause
+	later    []*op // were refused a volume; retried after a pause
 	beginAt  time.Time
 	beginReq uint64
 
@@ -79,7 +78,7 @@ type Gateway struct {
 
 	uploads  map[uint64]*upload
 	reads    reads
-	watched  map[string]uint64 // volume by the path of its actor that is watched
+	watched  map[string]uint64 // volume ids, by the path of the watched primary
 	forwards map[uint64]*forward
 }
 
@@ -149,18 +148,18 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 }
 
 func (g *Gateway) onStarted(ctx *runtime.Context) {
-	// Numbers of an earlier life of this actor may still be on their way.
+	// Start at a random id: replies to requests from before a restart of this actor may still arrive.
 	g.nextID = 1 + ctx.Rand()>>8<<4
 	g.announce("no master is known yet")
 	ctx.Request(ctx.Runtime().Local(g.cfg.MemberPath), &messages.MasterReady{})
 	ctx.After(sweepEvery, sweepDue{})
 }
 
-// onMaster takes over a master's word. A new master, or one that is ready again,
-// gets everything under way once more, under the same sequences.
+// onMaster handles an announcement. If the master is new or ready again, all pending requests are resent under the same
+// sequences.
 func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	old := g.master
-	if m.Node == "" { // nobody leads, or the master is silent
+	if m.Node == "" { // there is no leader, or the master is silent
 		switch {
 		case old == nil:
 			g.announce(m.Reason)
@@ -199,7 +198,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	g.flushReads(ctx)
 }
 
-// without is a master's word taken back.
+// without returns a copy of the announcement m that is not ready, with the given reason.
 func without(m *messages.MasterReady, reason string) *messages.MasterReady {
 	return &messages.MasterReady{
 		Node: m.Node, EpochGeneration: m.EpochGeneration, EpochTerm: m.EpochTerm, Reason: reason,
@@ -207,7 +206,7 @@ func without(m *messages.MasterReady, reason string) *messages.MasterReady {
 	}
 }
 
-// onMasterNode is an actor on the master's node.
+// onMasterNode returns the actor at path on the master's node.
 func (g *Gateway) onMasterNode(ctx *runtime.Context, path string) *actor.PID {
 	return ctx.Runtime().Peer(model.NodeID(g.master.GetNode()), path)
 }
@@ -222,7 +221,7 @@ func (g *Gateway) announce(reason string) {
 	}
 }
 
-// openSession logs the session under which this life of the gateway retries.
+// openSession proposes a new session. The catalog uses the session to recognize retried commands.
 func (g *Gateway) openSession(ctx *runtime.Context) {
 	if !g.opening.IsZero() && ctx.Now().Sub(g.opening) < askPatience {
 		return
@@ -246,7 +245,7 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 		if err != nil {
 			ctx.Log().Error("the session of this gateway was refused", "error", err)
 		}
-		g.opening = ctx.Now() // tried again when its patience is over
+		g.opening = ctx.Now() // retried after askPatience
 		return
 	}
 	g.session = o.Result.Id
@@ -258,8 +257,8 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 	g.flushReads(ctx)
 }
 
-// sessionLost gives up everything that was proposed under a session the catalog
-// does not know: whether it took effect cannot be told any more.
+// sessionLost opens a new session because the catalog no longer knows the current one. All writes proposed under the
+// old session fail with outcome_unknown.
 func (g *Gateway) sessionLost(ctx *runtime.Context) {
 	g.session = 0
 	for _, o := range g.inOrder() {

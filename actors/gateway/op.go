@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// op is one write on its way:
+// op is one write in progress:
 //
 //	admitted ─▶ needVolume ─▶ beginning ─▶ appending ─▶ inLane ─▶ committing ─▶ answered
 //	     └─────────────(no content: delete, move, finish)────▲
@@ -26,8 +26,8 @@ type op struct {
 	request  uint64
 	deadline time.Time
 	state    state
-	since    time.Time // of the state
-	lanes    []string  // paths (and upload) whose order it keeps
+	since    time.Time // when it entered the state
+	lanes    []string  // the paths (and upload) within which it is ordered
 
 	file    *messages.FileAttributes
 	body    []byte
@@ -40,20 +40,20 @@ type op struct {
 	extent  *messages.Extent
 	members []string
 	durable bool
-	// durableOn and inSync are the members that have fsynced the content, and that hold it.
+	// durableOn lists the members that have fsynced the content; inSync lists all members that hold it.
 	durableOn, inSync []string
-	refusal           error // why there is no volume for it at the moment
+	refusal           error // why the master last refused a volume
 
 	upload   *upload
-	opening  bool // of the upload: no content, only room under the tenant's limit
+	opening  bool // opens the upload: reserves quota and has no content
 	part     uint64
-	batch    uint64 // that it came with: its volume too; 0: alone
+	batch    uint64 // its PutBatch, whose items share a volume; 0 if none
 	write    uint64 // one number for all tries of a put, and for all parts of an upload
-	needs    uint64 // bytes of the write up to this content, or in all if that is known
+	needs    uint64 // total size of the write if known, else the size so far
 	reserved bool   // the master holds a quota reservation for the write
 	sequence uint64
 	command  *messages.Command
-	index    uint64                        // of the log, where its outcome comes from
+	index    uint64                        // log index of its outcome
 	build    func(o *op) *messages.Command // the command, once the content is durable
 	reply    func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error)
 }
@@ -68,7 +68,7 @@ const (
 	committing
 )
 
-// admit takes a write in, or refuses it at the edge of the queue.
+// admit queues a write and starts it. If the queue is full, it replies with an error and returns false.
 func (g *Gateway) admit(ctx *runtime.Context, h *messages.Header, o *op) bool {
 	admitted := g.enqueue(ctx, h, o)
 	if admitted && o.content {
@@ -114,7 +114,7 @@ func (g *Gateway) budget(h *messages.Header) time.Duration {
 	return g.cfg.DefaultBudget
 }
 
-// enterLane waits until every earlier write to the same paths has its outcome.
+// enterLane commits o if it is first in all its lanes. Otherwise o waits for the earlier writes to its paths.
 func (g *Gateway) enterLane(ctx *runtime.Context, o *op) {
 	g.to(ctx, o, inLane)
 	if g.atHead(o) {
@@ -133,14 +133,14 @@ func (g *Gateway) atHead(o *op) bool {
 
 func (g *Gateway) to(ctx *runtime.Context, o *op, s state) { o.state, o.since = s, ctx.Now() }
 
-// finish answers the requester, once, and lets the next in its lanes go.
+// finish replies to the requester, at most once, and commits the writes that are next in o's lanes.
 func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 	if g.ops[o.id] != o {
 		return
 	}
 	delete(g.ops, o.id)
 	g.held -= int64(len(o.body))
-	o.body = nil // lists that have not noticed yet must not keep it
+	o.body = nil // queues may still point to o; free the body now
 	g.unreserve(ctx, o, result)
 	if o.small {
 		g.grouping.Ended(ctx.Now().Sub(o.began))
@@ -169,7 +169,7 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 
 func (g *Gateway) fail(ctx *runtime.Context, o *op, err error) { g.finish(ctx, o, nil, err) }
 
-// inOrder returns the ops by arrival: what is sent must not depend on map order.
+// inOrder returns the ops sorted by id, so that the order of messages does not depend on map order.
 func (g *Gateway) inOrder() []*op {
 	ids := slices.Sorted(maps.Keys(g.ops))
 	ops := make([]*op, len(ids))
@@ -179,7 +179,7 @@ func (g *Gateway) inOrder() []*op {
 	return ops
 }
 
-// onSweep ends what is past its deadline and repeats steps that got no answer.
+// onSweep fails expired requests and retries steps that got no reply.
 func (g *Gateway) onSweep(ctx *runtime.Context) {
 	ctx.After(sweepEvery, sweepDue{})
 	now := ctx.Now()
@@ -224,7 +224,7 @@ func patienceOf(s state) time.Duration {
 	return stepPatience
 }
 
-// late says honestly what is known of a write whose time is up.
+// late returns the error for a write whose deadline has passed: outcome_unknown if it may have been committed.
 func (g *Gateway) late(o *op) error {
 	switch {
 	case o.sequence != 0:

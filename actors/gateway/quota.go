@@ -5,7 +5,7 @@ import (
 	"tiercel/messages"
 )
 
-// inLog is the upload's id in the log; 0: it has none yet, or there is no upload.
+// inLog returns the upload's id in the log, or 0 if it has none yet or u is nil.
 func (u *upload) inLog() uint64 {
 	if u == nil {
 		return 0
@@ -13,8 +13,8 @@ func (u *upload) inLog() uint64 {
 	return u.logID
 }
 
-// noteReserved remembers that the master has set something aside for a write: it is
-// told when the write ends. A newer word replaces an older one.
+// noteReserved records whether the master holds a quota reservation for a write, so that the reservation is released
+// when the write ends. The latest grant wins.
 func (g *Gateway) noteReserved(o *op, reserved bool) {
 	if o.upload != nil {
 		o.upload.reserved = reserved
@@ -23,8 +23,7 @@ func (g *Gateway) noteReserved(o *op, reserved bool) {
 	o.reserved = reserved
 }
 
-// strayGrant is for something that was asked twice: the write goes on already, or has
-// ended, and then nobody else would release what was reserved for it.
+// strayGrant handles a duplicate or late grant. If its write has already ended, it releases the grant's reservation.
 func (g *Gateway) strayGrant(ctx *runtime.Context, grant *messages.BeginGrant, o *op) {
 	reserved := grant.Reserved
 	switch u := g.uploads[grant.Write]; {
@@ -38,8 +37,8 @@ func (g *Gateway) strayGrant(ctx *runtime.Context, grant *messages.BeginGrant, o
 	}
 }
 
-// settles is the write whose reservation ends with an op's command: a put, or the end
-// of an upload. Parts keep it.
+// settles returns the write whose quota reservation o's command ends, or 0. A put and the commit of an upload end their
+// reservation; a part does not.
 func (g *Gateway) settles(o *op) uint64 {
 	switch {
 	case o.upload == nil && o.reserved, o.upload != nil && !o.content && o.upload.reserved:
@@ -48,16 +47,16 @@ func (g *Gateway) settles(o *op) uint64 {
 	return 0
 }
 
-// unreserve releases what a put has reserved, when it ends without the outcome of its
-// command: with that the master has settled it.
+// unreserve releases the reservation of a put that ends without a command outcome. If there is an outcome, the master
+// has released it already.
 func (g *Gateway) unreserve(ctx *runtime.Context, o *op, outcome *messages.CommandResult) {
 	if o.upload == nil && outcome == nil {
 		g.releaseQuota(ctx, o.write, &o.reserved)
 	}
 }
 
-// releaseQuota tells the master that a write with a reservation has ended. Should that
-// be lost, its lease or the end of the session does it.
+// releaseQuota tells the master that a write with a reservation has ended. If the message is lost, the reservation ends
+// with its lease or with the session.
 func (g *Gateway) releaseQuota(ctx *runtime.Context, write uint64, reserved *bool) {
 	if !*reserved || g.master == nil || g.session == 0 {
 		return

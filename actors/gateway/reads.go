@@ -19,24 +19,23 @@ const (
 	maxReadsBatch = 512
 )
 
-// reads batches lookups: one ReadIndex covers all that had arrived before it was
-// sent, and whatever arrives meanwhile goes with the next.
+// reads batches lookups. One ReadIndex covers all reads that arrived before it was sent; later reads wait for the next.
 type reads struct {
 	waiting []*read
 	batch   *readBatch            // waits for its index
 	lookups map[uint64]*readBatch // wait for the catalog
 	count   int
-	shown   uint64    // the highest applied index that was shown
-	lostAt  time.Time // since when there is no master; zero: there is one
+	shown   uint64    // highest applied index of any reply so far
+	lostAt  time.Time // when the master was lost; zero if there is one
 }
 
-// uncheckedAfter without a master, reads are answered without a quorum's word.
+// uncheckedAfter is how long the master must be missing before reads are served without confirmation by a quorum.
 const uncheckedAfter = time.Second
 
 type read struct {
 	from     *actor.PID
 	item     *messages.LookupItem
-	checked  bool // a write depends on it: it is answered by a quorum's word or not at all
+	checked  bool // a write depends on it, so a quorum must confirm it
 	deadline time.Time
 }
 
@@ -45,7 +44,7 @@ type readBatch struct {
 	items     []*read
 	since     time.Time
 	unchecked bool
-	master    model.NodeID // whose word it was
+	master    model.NodeID // the master that was asked for the index
 }
 
 func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
@@ -119,7 +118,7 @@ func checkList(m *messages.List) error {
 	return model.CheckStoredPrefix(m.Prefix)
 }
 
-// flushReads asks for an index for all that waits, one batch at a time.
+// flushReads requests a read index for the waiting reads, one batch at a time.
 func (g *Gateway) flushReads(ctx *runtime.Context) {
 	if g.serving() {
 		g.reads.lostAt = time.Time{}
@@ -141,8 +140,8 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 	ctx.Request(g.onMasterNode(ctx, g.cfg.LogPath), &messages.ReadIndex{Header: &messages.Header{Request: b.id}})
 }
 
-// flushUnchecked answers from the catalog of this node while there is no master,
-// never from an index older than one that was shown before.
+// flushUnchecked answers from the catalog of this node while there is no master, never from an index older than that of
+// an earlier reply.
 func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	if g.reads.shown == 0 && g.master == nil || ctx.Now().Sub(g.reads.lostAt) < uncheckedAfter {
 		return
@@ -163,8 +162,8 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	g.lookup(ctx, b, ctx.Runtime().Local(g.cfg.CatalogPath), max(1, g.reads.shown))
 }
 
-// recallReads takes back what was asked of a master that is gone: its successor, or
-// while there is none the own catalog, answers it.
+// recallReads requeues the reads that were sent to a master that is gone. The next master answers them, or the local
+// catalog while there is none.
 func (g *Gateway) recallReads() {
 	if b := g.reads.batch; b != nil {
 		g.reads.waiting = append(b.items, g.reads.waiting...)
@@ -178,7 +177,7 @@ func (g *Gateway) recallReads() {
 	}
 }
 
-// lookup asks a catalog at or above an index.
+// lookup sends the batch to a catalog, which answers once it has applied the index at.
 func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID, at uint64) {
 	ask := &messages.Lookup{Header: &messages.Header{Request: b.id}, MinApplied: at, Items: make([]*messages.LookupItem, len(b.items))}
 	for i, r := range b.items {
@@ -196,7 +195,7 @@ func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) 
 	}
 	g.reads.batch = nil
 	if m.Error != nil {
-		// The leader is gone or just comes: the reads wait for the next sweep.
+		// The leader is changing: the reads wait for the next sweep.
 		g.reads.waiting = append(b.items, g.reads.waiting...)
 		return
 	}
@@ -219,9 +218,8 @@ func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 }
 
-// mark says of an answer of our own catalog that no quorum was asked. That a file is
-// missing there does not mean that it does not exist: whoever took that for the truth
-// would make it again, or delete what belongs to it.
+// mark flags an answer of the local catalog as not confirmed by a quorum. For a Stat it turns not_found into no_master:
+// the file may exist, and a client that trusted not_found might recreate it or delete related data.
 func mark(a *messages.LookupAnswer) {
 	switch k := a.Kind.(type) {
 	case *messages.LookupAnswer_Stat:
@@ -268,7 +266,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	ctx.Send(r.from, reply)
 }
 
-// sweepReads repeats what got no answer and ends what is past its deadline.
+// sweepReads retries unanswered reads and fails the expired ones.
 func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
 	if b := g.reads.batch; b != nil && now.Sub(b.since) >= stepPatience {
 		g.reads.waiting = append(b.items, g.reads.waiting...)

@@ -82,10 +82,10 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	}
 }
 
-// maxNamed volumes are named in a warning.
+// maxNamed limits how many volumes a warning lists.
 const maxNamed = 16
 
-// unreadable says of which volumes that are in use something cannot be read, by their rows.
+// unreadable returns warnings about volumes that hold live data and are lost, stranded or damaged.
 func unreadable(s *messages.ClusterStatusReply) (out []string) {
 	states := make(map[string]messages.WorkerState, len(s.Workers))
 	for i, node := range s.WorkerNodes {
@@ -122,7 +122,7 @@ func unreadable(s *messages.ClusterStatusReply) (out []string) {
 	return out
 }
 
-// namedOf is a list of which the first are named.
+// namedOf joins the names, and adds "and N more" if count exceeds their number.
 func namedOf(named []string, count int) string {
 	if more := count - len(named); more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(named, ", "), more)

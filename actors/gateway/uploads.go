@@ -13,23 +13,23 @@ import (
 	"tiercel/messages"
 )
 
-// upload is a large body on its way: its parts are appended side by side and
-// staged in the log one after the other, so what is staged is always a prefix.
+// upload is a large write in progress. Its parts are appended concurrently but staged in the log in order, so the
+// staged extents are always a prefix of the file.
 type upload struct {
-	id     uint64 // ours; the log's id comes with the first staged part
+	id     uint64 // local id; logID is assigned with the first staged part
 	from   *actor.PID
 	file   *messages.FileAttributes
 	heard  time.Time
-	parts  uint64 // taken in
+	parts  uint64 // parts accepted
 	staged uint64 // extents in the log
-	bytes  uint64 // of content taken in
+	bytes  uint64 // bytes accepted
 	logID  uint64
-	begun  uint64 // sequence of the part that may have begun it in the log, unheard
+	begun  uint64 // sequence of an unanswered part that may have created it in the log
 	failed bool
 
 	reserved bool // the master holds a quota reservation for it
 
-	volumes []*messages.VolumeRow // that hold its parts, with the members that had all of them durable
+	volumes []*messages.VolumeRow // hold its parts; a member is Verified if it fsynced them all
 }
 
 // hold adds the volume of a part that is stored.
@@ -53,7 +53,7 @@ func (g *Gateway) onOpenUpload(ctx *runtime.Context, m *messages.OpenUpload) {
 	case len(g.uploads) >= maxUploads:
 		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload", "%d uploads are under way; try again", len(g.uploads)))
 	case !g.serving():
-		// The body of a large file is not read before there is somebody to take it.
+		// Delay the reply, so that the body of a large file is not read before there is a master.
 		if len(g.opens) < maxUploads {
 			g.opens = append(g.opens, &queuedOpen{from: ctx.Sender(), header: m.Header, file: file, deadline: ctx.Now().Add(g.budget(m.Header))})
 			return
@@ -74,8 +74,8 @@ type queuedOpen struct {
 	deadline time.Time
 }
 
-// open makes an upload. Where its length is known, there is room for all of it under the
-// tenant's limit before it is answered, and so before its body is read.
+// open creates an upload. If the size is known, it reserves quota for the whole file before it replies, and thus before
+// the body is read.
 func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header, file *messages.FileAttributes) {
 	g.nextID++
 	u := &upload{id: g.nextID, from: from, file: file, heard: ctx.Now()}
@@ -85,7 +85,7 @@ func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header
 		file: &messages.FileAttributes{Tenant: file.Tenant, Path: file.Path, TierAsked: file.TierAsked},
 		reply: func(g *Gateway, ctx *runtime.Context, o *op, _ *messages.CommandResult, err error) {
 			if u.heard = ctx.Now(); err != nil {
-				u.failed = true // dropped by the sweep, with what may be reserved unheard
+				u.failed = true // the sweep drops it and releases any reservation
 			}
 			ctx.Send(from, &messages.OpenUploadReply{Header: messages.ReplyHeader(h), Upload: u.id, Error: messages.FromError(err)})
 		},
@@ -99,8 +99,7 @@ func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header
 	}
 }
 
-// flushOpens lets in the uploads that waited, in the order they came, and refuses
-// those whose time is up.
+// flushOpens opens the queued uploads in order of arrival, and fails the expired ones.
 func (g *Gateway) flushOpens(ctx *runtime.Context) {
 	waiting := g.opens
 	g.opens = nil
@@ -167,8 +166,8 @@ func (g *Gateway) uploadOf(id uint64) (*upload, error) {
 	return u, nil
 }
 
-// replyPart answers for a part. A part whose outcome is unknown has stored nothing that
-// anybody can read: only the end of an upload does.
+// replyPart replies to an UploadPart. An unknown outcome becomes a retryable error, because no part is visible before
+// the upload is committed.
 func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 	if model.CodeOf(err) == model.CodeOutcomeUnknown {
 		err = model.Errorf(model.CodeUnavailable, "upload", "a part of the upload got no answer in time; nothing was stored, send the file again")
@@ -188,8 +187,8 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 	})
 }
 
-// onFinishUpload commits what was staged. Its place in the upload's lane makes it
-// wait for every part, its place in the path's lane for earlier writes.
+// onFinishUpload commits the staged extents. It waits in the upload's lane for all parts, and in the path's lane for
+// earlier writes.
 func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload) {
 	o := &op{file: cloneAttributes(m.File), reply: replyPut}
 	u, err := g.uploadOf(m.Upload)
@@ -225,8 +224,8 @@ func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload)
 	g.admit(ctx, m.Header, o)
 }
 
-// givenUp tells who stores a file what it means that the log knows no upload: it was given
-// up with the node, which was away for long. The file itself is not asked for.
+// givenUp turns "upload not found" into a retryable error. The catalog drops the uploads of a node that is away for too
+// long.
 func givenUp(err error) error {
 	if model.CodeOf(err) != model.CodeNotFound {
 		return err
@@ -258,8 +257,8 @@ func (g *Gateway) onDropUpload(ctx *runtime.Context, m *messages.DropUpload) {
 	ctx.Reply(&messages.MutationReply{Header: messages.ReplyHeader(m.Header)})
 }
 
-// forgetStaged gives up the uploads that have parts: the log dropped them with the session.
-// What it knew them by means nothing in the next session, or another upload.
+// forgetStaged fails the uploads that have parts, because the catalog dropped them with the session. It clears their
+// log ids and sequences, which could refer to other uploads in the next session.
 func (g *Gateway) forgetStaged() {
 	for _, u := range g.uploads {
 		u.failed = u.failed || u.parts > 0
@@ -267,8 +266,8 @@ func (g *Gateway) forgetStaged() {
 	}
 }
 
-// sweepUploads drops what failed, was given up or has gone quiet. The log is told,
-// so that the space is free again; should that be lost, the session's end does it.
+// sweepUploads drops failed, abandoned and idle uploads, and proposes AbortUpload to free their space. If that command
+// is lost, the end of the session frees it.
 func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 	if len(g.uploads) == 0 || !g.serving() {
 		return
@@ -279,7 +278,7 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 			u.failed = true
 		}
 		if !u.failed || len(g.lanes[uploadLane(u)]) > 0 || u.begun > g.window.low {
-			continue // what began it unheard may still take effect
+			continue // active, or its unanswered first part may still be applied
 		}
 		delete(g.uploads, id)
 		g.releaseQuota(ctx, u.id, &u.reserved)

@@ -1,7 +1,7 @@
 package gateway
 
-// window hands out sequences and knows the low water: every sequence up to it
-// has its outcome, or was given up, and will never be sent again.
+// window hands out sequences and tracks the low-water mark: every sequence up to it has its outcome, or was given up,
+// and will never be sent again.
 type window struct {
 	last uint64
 	low  uint64
@@ -18,7 +18,7 @@ func (w *window) next() uint64 {
 	return w.last
 }
 
-// done marks a sequence as answered for good and moves the low water up.
+// done marks a sequence as finished and advances the low-water mark.
 func (w *window) done(sequence uint64) {
 	if sequence <= w.low || sequence > w.last {
 		return

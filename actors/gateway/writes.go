@@ -24,7 +24,7 @@ func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 	g.admit(ctx, m.Header, o)
 }
 
-// newPut makes the write of a Put; its reply is the caller's.
+// newPut creates the op for a Put and validates it. The caller sets op.reply.
 func newPut(m *messages.Put) (*op, error) {
 	o := &op{file: cloneAttributes(m.GetFile()), body: m.GetBody(), content: true}
 	o.lanes = []string{lane(o.file.GetTenant(), o.file.GetPath())}
@@ -37,8 +37,7 @@ func newPut(m *messages.Put) (*op, error) {
 	return o, checkPut(o.file, key, m.GetBody())
 }
 
-// cloneAttributes makes the gateway's own copy: the tier is settled in it, unless the edge has done so, and a
-// message is never changed after sending.
+// cloneAttributes copies f, because the gateway may set the tier and a message must not change after it was sent.
 func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
 	return &messages.FileAttributes{
 		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(), ContentType: f.GetContentType(), Meta: f.GetMeta(),
@@ -123,7 +122,7 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	}
 	v := &messages.VolumeRow{Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN}
 	if !license.Of(g.master.GetCluster().GetLicense()).Replicates(model.Tier(o.file.Tier)) && len(o.members) == 1 {
-		v.LicensedCopies = 1 // as its row has it
+		v.LicensedCopies = 1 // as in the catalog's row
 	}
 	for _, node := range o.members {
 		v.Members = append(v.Members, &messages.VolumeMember{Node: node, Verified: slices.Contains(o.durableOn, node)})
@@ -132,7 +131,7 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	return v
 }
 
-// describedVolume is the newest result of volumeOf, with what it was made of.
+// describedVolume caches the last result of volumeOf, with its inputs.
 type describedVolume struct {
 	row                *messages.VolumeRow
 	master             *messages.MasterReady
@@ -163,7 +162,7 @@ func (g *Gateway) onMove(ctx *runtime.Context, m *messages.Move) {
 		model.CheckStoredPath(m.From), model.CheckStoredPath(m.To))
 }
 
-// onCompose makes a file of the content of others.
+// onCompose creates a file from the content of other files.
 func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	file := m.Compose.GetFile()
 	o := &op{reply: replyMutation, lanes: []string{lane(file.GetTenant(), file.GetPath())}}

@@ -11,15 +11,15 @@ import (
 	"tiercel/messages"
 )
 
-// busyPause is between two pieces without a limit while users keep the disk busy.
+// busyPause is the pause between two pieces of unlimited background work while user writes keep the disk busy.
 const busyPause = 250 * time.Millisecond
 
-// turns says when the next piece of background work may use the disk.
+// turns limits the rate at which background work uses the disk.
 type turns struct {
 	bucket pace.Bucket
 }
 
-// take is how long to wait; users go first.
+// take charges bytes and returns how long to wait before using them. User load lowers the rate.
 func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Duration {
 	t.bucket.SetRate(now, pace.Share(rate, load))
 	wait := t.bucket.Take(now, bytes)
@@ -29,8 +29,8 @@ func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Durat
 	return wait
 }
 
-// askBandwidth asks the master's node whether the job may fetch the piece now. The
-// question keeps its number when it is asked again, so that it is granted once.
+// askBandwidth asks the master's node whether the job may fetch the piece now. A retry keeps the request number, so
+// that the bytes are granted only once.
 func (w *Worker) askBandwidth(ctx *runtime.Context, s *settling) {
 	ctx.Request(actor.NewPID(s.to.GetAddress(), w.cfg.RepairPath), &messages.AskBandwidth{
 		Header: &messages.Header{Request: s.asked}, Job: s.ask.Job, Bytes: s.bytes, Volume: s.ask.Volume,
@@ -47,7 +47,7 @@ func (w *Worker) onBandwidthSilent(ctx *runtime.Context, s *settling) {
 		"the master of job %d does not answer; order it again", s.ask.Job)})
 }
 
-// onGranted goes on with the piece, or ends what the job does not want any more.
+// onGranted continues with the piece, or ends the settling if the master refused the bandwidth.
 func (w *Worker) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 	s := w.settling[m.Volume]
 	if s == nil || s.awaits != awaitGrant || s.asked != m.Header.GetRequest() {
@@ -63,7 +63,7 @@ func (w *Worker) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 	w.takeTurn(ctx, s)
 }
 
-// takeTurn waits for the node's own limit.
+// takeTurn fetches the piece as soon as this node's bandwidth limit allows.
 func (w *Worker) takeTurn(ctx *runtime.Context, s *settling) {
 	wait := w.incoming.take(ctx.Now(), w.settings.GetNodeBackgroundBytesPerSecond(), s.bytes, w.load.foreground)
 	if wait == 0 {

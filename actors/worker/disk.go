@@ -13,19 +13,18 @@ import (
 	"tiercel/store/volume"
 )
 
-// A disk is failing when so many volumes met its errors within so short a time; it
-// is tried again after a rest, and takes new content when a probe was written.
+// A disk is failing when failingVolumes volumes have had disk errors within failingWithin. It is probed after
+// failingRest, and accepts new content again if the probe succeeds.
 const (
 	failingVolumes = 3
 	failingWithin  = time.Minute
 	failingRest    = 2 * time.Minute
 )
 
-// diskHealth is what the worker has seen of its disk. A disk that fails is never a
-// reason to delete anything: nothing new is written to it, that is all.
+// diskHealth tracks disk errors. A failing disk gets no new content, but nothing on it is deleted.
 type diskHealth struct {
-	failures map[uint64]time.Time // newest of each volume
-	failing  string               // why nothing new is taken
+	failures map[uint64]time.Time // time of each volume's latest error
+	failing  string               // why the disk is failing; empty if it is healthy
 	since    time.Time            // of the newest failure or probe
 	probing  bool
 }
@@ -51,7 +50,7 @@ func (w *Worker) diskFailed(ctx *runtime.Context, volume uint64, cause string) {
 	}
 }
 
-// probeDue reports whether a failing disk has rested long enough to be tried.
+// probeDue reports whether it is time to probe a failing disk.
 func (d *diskHealth) probeDue(now time.Time) bool {
 	return d.failing != "" && !d.probing && now.Sub(d.since) >= failingRest
 }
@@ -66,11 +65,11 @@ func (w *Worker) onProbed(ctx *runtime.Context, err error) {
 	w.disk = diskHealth{}
 }
 
-// filesPerLook is of how many copies each look at the disk sees whether their files are there.
+// filesPerLook is how many copies each capacity reading checks for deleted files.
 const filesPerLook = 1000
 
-// restoreFiles puts back what somebody deleted under this node. What cannot be put back is
-// damaged from then on: the master hears of it, and has it made anew from another copy.
+// restoreFiles restores volume files that were deleted while the node was running. A copy that cannot be restored is
+// marked as damaged, and the master rebuilds it from another copy.
 func (w *Worker) restoreFiles(ctx *runtime.Context, missing []model.VolumeID) {
 	volumes, log := w.cfg.Volumes, ctx.Log()
 	for _, id := range missing {
@@ -95,8 +94,8 @@ type capacityRead struct {
 	disk              diskCounter
 	probed            bool
 	probeErr          error
-	missing           []model.VolumeID // copies whose files somebody deleted
-	gone              error            // the directory of all volumes is
+	missing           []model.VolumeID // copies whose files were deleted from outside
+	gone              error            // set if the directory of all volumes is missing
 	extra             bool             // between two regular reports
 }
 
@@ -185,8 +184,8 @@ func (w *Worker) capacityReport(ctx *runtime.Context, m *capacityRead, states []
 	}
 }
 
-// writableBytes is what new content may take: what is free above the reserve, and
-// above what keeps the disk below the share at which it turns read-only (0: none).
+// writableBytes returns the space available for new content. It keeps the reserve free, and keeps the used share of the
+// disk below readOnlyShare (0 for no such limit).
 func writableBytes(total, free, reserve uint64, readOnlyShare float64) uint64 {
 	kept := reserve
 	if readOnlyShare > 0 && readOnlyShare < 1 {

@@ -16,10 +16,9 @@ type dropped struct {
 	err error
 }
 
-// dropCopy deletes the copy that is named, or sets it aside. One that is being
-// settled as a newer one stays. One that still takes appends has missed, with its
-// process paused or cut off, that its volume was sealed and given to others: no
-// replica generation is ever given twice, so it is fenced and goes like the rest.
+// dropCopy deletes the named copy or moves it to quarantine. It refuses if the copy is being settled with a newer
+// replica generation. A copy that still accepts appends has missed its volume's seal, because the process was paused or
+// cut off. Replica generations are never reused, so it is safe to fence and drop that copy too.
 func (w *Worker) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCopy) {
 	switch s := w.settling[m.Volume]; {
 	case s == nil:
@@ -42,7 +41,7 @@ func (w *Worker) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropC
 
 func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {
 	id := model.VolumeID(m.Volume)
-	if fence { // it may take appends, also of a volume actor that an earlier life of this one began
+	if fence { // a volume actor, even one from before a restart of the worker, may still append
 		if _, err := volumes.Fence(id); err != nil {
 			return err
 		}
@@ -56,7 +55,7 @@ func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {
 func (w *Worker) onDropped(ctx *runtime.Context, m *dropped) {
 	if m.err == nil {
 		ctx.Log().Info("a copy was dropped", "volume", m.ask.Volume, "replica_gen", m.ask.ReplicaGen, "set_aside", m.ask.SetAside, "cause", m.ask.Cause)
-		w.readCapacity(ctx, true) // whoever waits for space hears of it now
+		w.readCapacity(ctx, true) // report the freed space at once
 	}
 	w.noteDisk(ctx, m.ask.Volume, m.err)
 	ctx.Send(m.to, &messages.DropCopyReply{

@@ -10,20 +10,19 @@ import (
 	"tiercel/store/datadir"
 )
 
-// A disk may answer nothing at all, neither yes nor no: a bus that resets, a network
-// block device without its network, a frozen file system. Its process goes on and
-// sends heartbeats, so nobody else can know. Nothing new is put there, as with a
-// failing disk, until a probe that was begun then has come back.
+// A disk can hang without returning an error, for example during a bus reset, on a disconnected network block device or
+// on a frozen file system. The process still sends heartbeats, so only the worker itself can detect this. It treats the
+// disk as failing until a probe succeeds.
 
-// workWaits is how many times longer than a follower's acknowledgement a piece of the
-// worker's own work may take: it may be more than one sync.
+// workWaits is the timeout of the worker's own disk operations, in multiples of AppendPatience. One operation may need
+// several syncs.
 const workWaits = 2
 
-// waiting is what the disk has to do, in the order in which it was given.
+// waiting tracks the pending disk operations in the order in which they started.
 type waiting struct {
 	next    uint64
 	pending map[uint64]struct{}
-	order   []begun // what has ended is dropped from its front
+	order   []begun // finished operations are trimmed from the front
 }
 
 type begun struct {
@@ -43,7 +42,7 @@ func (q *waiting) begin(now time.Time) (number uint64) {
 
 func (q *waiting) end(number uint64) { delete(q.pending, number) }
 
-// oldest is when the first of those that have not ended began; otherwise: there is none.
+// oldest returns the start time of the oldest pending operation, or the argument if there is none.
 func (q *waiting) oldest(otherwise time.Time) time.Time {
 	for len(q.order) > 0 {
 		if _, waits := q.pending[q.order[0].number]; waits {
@@ -54,7 +53,7 @@ func (q *waiting) oldest(otherwise time.Time) time.Time {
 	return otherwise
 }
 
-// fromDisk is the result of a piece of work.
+// fromDisk is the result of an operation started by atDisk.
 type fromDisk struct {
 	number uint64
 	result any
@@ -84,7 +83,7 @@ func (w *Worker) onFromDisk(ctx *runtime.Context, m *fromDisk) {
 	w.Receive(ctx, m.result)
 }
 
-// onDiskDue looks whether the disk has had something for too long.
+// onDiskDue checks whether a disk operation has timed out.
 func (w *Worker) onDiskDue(ctx *runtime.Context) {
 	w.looking = len(w.atWork.pending) > 0
 	if !w.looking {
@@ -96,7 +95,7 @@ func (w *Worker) onDiskDue(ctx *runtime.Context) {
 	}
 }
 
-// diskHangs takes nothing new until a probe comes back, and tells at once.
+// diskHangs marks the disk as failing until a probe succeeds, and reports that to the master at once.
 func (w *Worker) diskHangs(ctx *runtime.Context) {
 	d := &w.disk
 	if d.probing {

@@ -14,11 +14,11 @@ type lags struct{ latest atomic.Pointer[[]lag] }
 type lag struct {
 	node      string
 	watermark uint64
-	bytes     uint64    // on their way or not acknowledged
-	since     time.Time // of the oldest of them; zero: none
+	bytes     uint64    // sent and not acknowledged
+	since     time.Time // when the oldest of these bytes was sent; zero if none
 }
 
-// showLag is called when something was sent or acknowledged.
+// showLag publishes the followers' lag. It is called after each send and acknowledgement.
 func (v *Volume) showLag() {
 	out := make([]lag, len(v.followers))
 	for i, f := range v.followers {
@@ -30,7 +30,7 @@ func (v *Volume) showLag() {
 	v.shared.lags.latest.Store(&out)
 }
 
-// report is what a worker tells of them; nil when nothing was sent yet.
+// report returns the lag of each follower, or nil if nothing was sent yet.
 func (l *lags) report(now time.Time) []*messages.FollowerLag {
 	latest := l.latest.Load()
 	if latest == nil {

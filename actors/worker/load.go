@@ -7,14 +7,14 @@ import (
 
 // load is how busy the disk was between two reports.
 type load struct {
-	volumesNs atomic.Int64 // time in which volumes had it write, all together
+	volumesNs atomic.Int64 // total time that volumes spent writing
 	disk      diskCounter  // at the last report
 	at        time.Time
 
 	whole, foreground float64 // shares of the last interval
 }
 
-// diskCounter is what the system has counted; unknown where it does not.
+// diskCounter is the disk's busy time according to the operating system, if available.
 type diskCounter struct {
 	busy  time.Duration
 	known bool
@@ -27,11 +27,9 @@ func readDisk(busy func() (time.Duration, bool)) (c diskCounter) {
 	return c
 }
 
-// measure notes the shares of the time since it was last called, 0 to 1: that in which
-// the disk had work, by the system's counter, which sees everybody's, or else by what the
-// volumes did, where several at once make it full; and that in which volumes wrote what
-// users send. The second is what background work makes room for: its own reads show in
-// the first.
+// measure computes two shares (0 to 1) of the time since its last call. foreground is the time that volumes spent on
+// user writes, summed over all volumes. whole is the disk's busy time according to the operating system, or foreground
+// if that is unavailable. Background work yields to foreground only, because whole includes its own I/O.
 func (l *load) measure(now time.Time, disk diskCounter) {
 	before, span := l.disk, now.Sub(l.at)
 	foreground := time.Duration(l.volumesNs.Swap(0))

@@ -23,9 +23,8 @@ type raised struct {
 	err   error
 }
 
-// onOrder obeys a master of the highest epoch seen. A higher one is durable before
-// anything is done in its name, so that after a restart, too, nobody of an older
-// epoch is obeyed.
+// onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
+// still refused after a restart.
 func (w *Worker) onOrder(ctx *runtime.Context, m orderMessage) {
 	o := order{from: ctx.Sender(), m: m}
 	epoch := model.Epoch{Generation: m.GetHeader().GetEpochGeneration(), Term: m.GetHeader().GetEpochTerm()}
@@ -76,7 +75,7 @@ func (w *Worker) onRaised(ctx *runtime.Context, m *raised) {
 	}
 }
 
-// again judges an order anew: a still higher epoch may have come meanwhile.
+// again rechecks a queued order, because an even higher epoch may have arrived meanwhile.
 func (w *Worker) again(ctx *runtime.Context, o order) {
 	h := o.m.GetHeader()
 	epoch := model.Epoch{Generation: h.GetEpochGeneration(), Term: h.GetEpochTerm()}
@@ -111,7 +110,7 @@ func (w *Worker) obey(ctx *runtime.Context, o order) {
 	}
 }
 
-// refuse answers an order that is not obeyed.
+// refuse replies to an order with an error.
 func (w *Worker) refuse(ctx *runtime.Context, o order, err error) {
 	node, e := string(ctx.Runtime().Node()), messages.FromError(err)
 	switch m := o.m.(type) {

@@ -13,14 +13,14 @@ import (
 	"tiercel/store/volume"
 )
 
-// readDone is an answer with bytes on its way out.
+// readDone carries the reply of a finished read back to the actor.
 type readDone struct {
 	number uint64
 	to     *actor.PID
 	reply  proto.Message
 }
 
-// read does work that answers the sender, and remembers since when the disk has it.
+// read runs work outside the mailbox and sends its result to the sender. It records the start time to detect hangs.
 func (w *Worker) read(ctx *runtime.Context, work func() proto.Message) {
 	number, to := w.reads.begin(ctx.Now()), ctx.Sender()
 	ctx.Offload(func() any { return &readDone{number: number, to: to, reply: work()} })
@@ -32,12 +32,12 @@ func (w *Worker) onReadDone(ctx *runtime.Context, m *readDone) {
 	ctx.SendBulk(m.to, m.reply)
 }
 
-// readPause is how long reads may go on after one that was answered, and how often one
-// is tried while none is.
+// readPause applies while a read hangs: reads are accepted for this long after another read finished, and otherwise
+// once per readPause.
 const readPause = time.Second
 
-// readsHang says that the disk has not answered a read for so long, and no other since,
-// that one more would only wait, too; nil: it may be tried.
+// readsHang returns an error if a read has timed out and none has finished recently, so that a new read would hang too.
+// It returns nil if the read may be tried.
 func (w *Worker) readsHang(ctx *runtime.Context) error {
 	now := ctx.Now()
 	switch {
@@ -90,8 +90,8 @@ func (w *Worker) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
 	})
 }
 
-// checkSource refuses to spread what is not known to be right: raw bytes carry no
-// proof of their own.
+// checkSource returns an error unless the local copy is complete, undamaged and of the requested generation. The
+// receiver cannot verify a raw piece on its own.
 func checkSource(volumes *volume.Store, m *messages.ReadVolume) error {
 	const op = "read volume"
 	state, here := volumes.State(model.VolumeID(m.Volume))

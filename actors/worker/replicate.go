@@ -12,22 +12,22 @@ import (
 	"tiercel/store/volume"
 )
 
-// windowBytes may be on their way to one follower without an acknowledgement.
+// windowBytes limits the unacknowledged bytes in flight to one follower.
 const windowBytes = 32 << 20
 
-// checkEvery is how often a volume looks whether its followers and its disk keep up.
+// checkEvery is how often a volume checks whether its followers and its disk keep up.
 const checkEvery = 250 * time.Millisecond
 
-// loneWaits is how many times longer a copy without others waits for its disk: giving
-// it up helps only if the next volume lies elsewhere.
+// loneWaits multiplies the disk timeout of a volume with one member. Stopping such a volume helps only if the next one
+// is on another disk.
 const loneWaits = 4
 
 // follower is what the primary knows of one other member.
 type follower struct {
 	node      string
 	pid       *actor.PID
-	sent      uint64 // end of the newest batch on its way
-	watermark uint64 // what it has fsynced
+	sent      uint64 // end of the last batch sent
+	watermark uint64 // offset up to which it has fsynced
 	window    []sentBatch
 	bytes     int // in the window
 }
@@ -41,7 +41,7 @@ type sentBatch struct {
 
 type checkDue struct{}
 
-// onStarted watches the followers: a process that was killed is known at once.
+// onStarted watches the followers, to notice a killed process at once.
 func (v *Volume) onStarted(ctx *runtime.Context) {
 	for _, f := range v.followers {
 		ctx.Watch(f.pid)
@@ -58,7 +58,7 @@ func (v *Volume) credit() bool {
 	return true
 }
 
-// replicate sends a batch to every follower while the own disk writes it.
+// replicate sends a batch to every follower while the local disk writes it.
 func (v *Volume) replicate(ctx *runtime.Context, b *batch, bytes int) {
 	if len(v.followers) == 0 {
 		return
@@ -118,7 +118,7 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 		}
 		waiting = true
 		if ctx.Now().Sub(f.window[0].at) > v.patience {
-			v.full = false // what is under way is not answered any more
+			v.full = false // makes stop fail the batches in flight too
 			v.stop(ctx, f.node+" did not acknowledge in time", f.node)
 			return
 		}
@@ -135,7 +135,7 @@ func (v *Volume) diskPatience() time.Duration {
 	return v.patience
 }
 
-// onAcknowledged takes a follower's word: it has fsynced up to its watermark.
+// onAcknowledged records that a follower has fsynced up to its watermark, or stops the volume on its error.
 func (v *Volume) onAcknowledged(ctx *runtime.Context, m *messages.ReplicateRecordsReply) {
 	if m.Generation != v.generation {
 		return
@@ -160,7 +160,7 @@ func (v *Volume) onAcknowledged(ctx *runtime.Context, m *messages.ReplicateRecor
 	v.flush(ctx)
 }
 
-// onFollowerGone: its actor stopped, or its node was lost.
+// onFollowerGone stops the volume when a follower's actor has stopped or its node is lost.
 func (v *Volume) onFollowerGone(ctx *runtime.Context, m *actor.Terminated) {
 	for _, f := range v.followers {
 		if runtime.SameActor(f.pid, m.Who) {
@@ -180,7 +180,7 @@ func (v *Volume) allHave(end uint64) bool {
 	return true
 }
 
-// holders are the members that have fsynced up to end, and those that hold it.
+// holders returns the members that have fsynced up to end, and all members that hold the bytes.
 func (v *Volume) holders(end uint64) (durable, inSync []string) {
 	inSync = []string{v.self}
 	if v.tier.Synced() {
@@ -200,7 +200,7 @@ type replica struct {
 	batch *messages.ReplicateRecords
 }
 
-// replicated is the result of writing what waited.
+// replicated is the result of a follower's write of its queued batches.
 type replicated struct {
 	taken []replica
 	end   uint64
@@ -208,8 +208,8 @@ type replicated struct {
 	began time.Time
 }
 
-// onReplicate queues a batch of the primary. One that does not begin where the
-// last ended means that something was lost on the way: this copy goes no further.
+// onReplicate queues a batch of the primary. A gap after the previous batch means that a message was lost, and stops
+// this copy.
 func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords) {
 	switch {
 	case m.Generation != v.generation || v.primary == v.self:
@@ -227,7 +227,7 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 	v.write(ctx)
 }
 
-// write makes everything that waits durable with one fsync.
+// write appends all queued batches with one fsync.
 func (v *Volume) write(ctx *runtime.Context) {
 	if v.busy || len(v.replicas) == 0 || v.stopped != "" {
 		return
@@ -289,16 +289,16 @@ func (v *Volume) refuseReplicas(ctx *runtime.Context) {
 	v.replicas = nil
 }
 
-// shared is what a Volume lets its Worker see between two messages.
+// shared is the state of a Volume that its Worker reads without sending a message.
 type shared struct {
 	syncs      *syncs        // of the disk, all volumes together
 	busyNs     *atomic.Int64 // of the disk, all volumes together
 	lags       lags
-	diskFailed atomic.Bool // it was the disk that stopped the volume, and it is not full
-	diskHangs  atomic.Bool // it was the disk, which has not answered yet
+	diskFailed atomic.Bool // a disk failure, other than lack of space, stopped the volume
+	diskHangs  atomic.Bool // a disk timeout stopped the volume
 }
 
-// meter counts the time in which the disk had work of this volume.
+// meter adds the time since began to the disk's busy time.
 func (v *Volume) meter(ctx *runtime.Context, began time.Time) {
 	v.shared.busyNs.Add(int64(ctx.Now().Sub(began)))
 }

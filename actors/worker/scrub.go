@@ -16,20 +16,19 @@ import (
 
 // Limits of checking.
 const (
-	maxChecks           = 10_000   // volumes that wait to be looked at
-	checkBytesPerSecond = 64 << 20 // of a copy that a read did not match
+	maxChecks           = 10_000   // suspect copies in the queue
+	checkBytesPerSecond = 64 << 20 // rate for a copy that failed a read's checksum
 	scrubAgain          = time.Hour
 	maxChecked          = 1_000_000
-	maxAnnounced        = 100 // damaged copies told to the master in one round
+	maxAnnounced        = 100 // damaged copies reported to the master in one round
 )
 
-// scrub reads copies and compares them with what was sealed, one at a time: those
-// that somebody is in doubt of first, then those of a job, then by itself the one
-// whose last check is longest ago.
+// scrub verifies copies against their checksums, one at a time. Suspect copies go first, then the copies of a scrub
+// job, then the routine checks, least recently checked first.
 type scrub struct {
 	turns
-	checked map[uint64]time.Time // in this life
-	first   uint64               // by itself it begins somewhere, so that a node that restarts often sees all
+	checked map[uint64]time.Time // last check of each volume since the actor started
+	first   uint64               // random first volume, so that frequent restarts skip no copy
 	due     []uint64
 	doubted []uint64
 	job     *scrubJob
@@ -54,10 +53,10 @@ const (
 	byDoubt checkedBy = iota
 	byJob
 	bySelf
-	byOrder // beside the others, under the node's limit of background work
+	byOrder // runs concurrently, under the node's background limit
 )
 
-// scrubJob is how far a job is on this worker.
+// scrubJob is the progress of a scrub job on this worker.
 type scrubJob struct {
 	id, bytesPerSecond uint64
 	left               []uint64
@@ -87,14 +86,13 @@ type checkEnded struct {
 
 type checkDueNow struct{ check *check }
 
-// scrubbed tells whether a copy is one to check: it holds something, and is not
-// being received. Of one that takes appends what is durable by now is checked; a bad
-// record there makes the master seal it, so that it is mended like any other.
+// scrubbed reports whether a copy can be checked: it has durable records, and is neither broken nor being received. An
+// open copy is checked up to its watermark. A bad record there makes the master seal and repair the volume.
 func scrubbed(s *volume.State) bool {
 	return !s.Partial && !s.Broken && s.Watermark > volume.DataStart
 }
 
-// onCheckCopy puts a copy that a read did not match in front.
+// onCheckCopy queues a suspect copy ahead of all other kinds of checks.
 func (w *Worker) onCheckCopy(ctx *runtime.Context, m *messages.CheckCopy) {
 	s := &w.scrub
 	if len(s.doubted) >= maxChecks || slices.Contains(s.doubted, m.Volume) || s.now != nil && s.now.by == byDoubt && s.now.volume == m.Volume {
@@ -104,14 +102,14 @@ func (w *Worker) onCheckCopy(ctx *runtime.Context, m *messages.CheckCopy) {
 	w.scrubOn(ctx)
 }
 
-// checkSuspects takes over what reads of this node have met.
+// checkSuspects queues the copies in which local reads found errors.
 func (w *Worker) checkSuspects(ctx *runtime.Context) {
 	for _, id := range w.cfg.Volumes.TakeSuspects() {
 		w.onCheckCopy(ctx, &messages.CheckCopy{Volume: uint64(id)})
 	}
 }
 
-// scrubCopies begins a job, or goes on with it, and says how far it is.
+// scrubCopies starts, pauses or continues a scrub job, and replies with its progress.
 func (w *Worker) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.ScrubCopies) {
 	s := &w.scrub
 	if s.job == nil || s.job.id != m.Job {
@@ -167,8 +165,8 @@ func (w *Worker) scrubOn(ctx *runtime.Context) {
 	})
 }
 
-// planScrub orders the copies that are due by themselves: those whose last check is
-// longest ago first, of equals from first on, once around.
+// planScrub queues the copies that are due for a routine check, least recently checked first. Ties are ordered by id,
+// starting at scrub.first and wrapping around.
 func (w *Worker) planScrub(ctx *runtime.Context, states []volume.State) {
 	s := &w.scrub
 	if w.settings.GetScrubBytesPerSecond() == 0 || len(s.due) > 0 || len(states) == 0 {
@@ -200,7 +198,7 @@ func (w *Worker) onCheckOpened(ctx *runtime.Context, m *checkOpened) {
 	w.nextStep(ctx, m.check)
 }
 
-// scrubRate is what the check under way may read in a second.
+// scrubRate returns the rate limit of c in bytes per second.
 func (w *Worker) scrubRate(c *check) uint64 {
 	switch c.by {
 	case byDoubt:
@@ -213,7 +211,7 @@ func (w *Worker) scrubRate(c *check) uint64 {
 	return w.settings.GetScrubBytesPerSecond()
 }
 
-// turnsOf is whose turn it waits for.
+// turnsOf returns the rate limiter of c.
 func (w *Worker) turnsOf(c *check) *turns {
 	if c.by == byOrder {
 		return &w.verifies
@@ -241,14 +239,14 @@ func (w *Worker) step(ctx *runtime.Context, c *check) {
 
 func (w *Worker) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 	c := m.check
-	if m.read > c.paid { // the last record of a step is verified whole; the next step waits for it
+	if m.read > c.paid { // a step always finishes its last record; charge the excess
 		w.turnsOf(c).bucket.Take(ctx.Now(), m.read-c.paid)
 	}
 	if c.by == byJob {
 		c.job.done += m.read
 	}
 	resting := c.by == byJob && c.job.paused && !m.done
-	if resting { // it begins with this copy again, if at all
+	if resting { // if the job resumes, it starts this copy again
 		c.job.done -= min(c.job.done, c.copy.ReadBytes())
 		c.job.left, c.abandoned = append([]uint64{c.volume}, c.job.left...), true
 	}
@@ -303,8 +301,7 @@ func (w *Worker) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 	w.scrubOn(ctx)
 }
 
-// announceDamage tells the master which copies are damaged, until its orders have
-// changed that.
+// announceDamage reports damaged copies to the master. Each capacity report repeats this until they are repaired.
 func (w *Worker) announceDamage(ctx *runtime.Context, states []volume.State) {
 	told := 0
 	for i := range states {

@@ -14,26 +14,26 @@ import (
 	"tiercel/store/volume"
 )
 
-// maxSettling copies are settled at once; the next order is told to come again.
+// maxSettling limits how many copies are settled at once. Further orders are refused as overloaded.
 const maxSettling = 8
 
-// settling is a copy of a sealed volume on its way to its row. Between two steps it
-// waits for one thing at a time, and asked tells whose answer that is.
+// settling is the progress of settling one copy of a sealed volume. It waits for one event at a time: awaits is the
+// kind of event, and asked is its request number.
 type settling struct {
 	to     *actor.PID
 	header *messages.Header
 	ask    *messages.SettleVolume
-	end    uint64 // what the copy has
-	source int    // whom the next piece comes from
-	round  int    // whole copies that were fetched and were not right
+	end    uint64 // current length of the copy
+	source int    // index of the source for the next piece
+	round  int    // complete fetches that failed verification
 	awaits await
-	asked  uint64 // request number of what it waits for
+	asked  uint64 // number of the pending request
 	bytes  uint64 // of the piece under way
 	silent int    // times the master did not answer
 
-	making bool   // the first piece makes the copy anew
-	why    string // what is here is set aside when the new one is whole
-	made   bool   // all bytes came from the sources, in this order
+	making bool   // the next piece starts a new copy
+	why    string // why the existing copy is replaced; empty if it is not
+	made   bool   // this order fetched every byte from the sources
 	beside *volume.Replacement
 }
 
@@ -51,12 +51,12 @@ type settleDue struct {
 	volume, asked uint64
 }
 
-// settleVolume brings a copy to its row.
+// settleVolume starts to make the local copy match the volume's row in the catalog.
 func (w *Worker) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.SettleVolume) {
 	s := w.settling[m.Volume]
 	switch {
 	case s != nil && sameSettle(s.ask, m):
-		s.to, s.header = to, m.Header // asked again; the answer will come
+		s.to, s.header = to, m.Header // a retry; the reply follows when the work ends
 		return
 	case s != nil && s.ask.ReplicaGen > m.ReplicaGen:
 		w.settleReply(ctx, to, m.Header, &settled{ask: m, err: model.Errorf(model.CodeConflict, "settle volume",
@@ -91,7 +91,7 @@ func (w *Worker) endAppends(ctx *runtime.Context, m *messages.SettleVolume) {
 	ctx.Send(o.pid, &messages.FenceVolume{Header: &messages.Header{}, Volume: m.Volume, Generation: o.generation})
 }
 
-// onSettled asks for the next piece, or ends.
+// onSettled handles the result of a disk step: it requests the next piece or ends the settling.
 func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 	s := w.settling[m.ask.Volume]
 	if s == nil || s.ask != m.ask {
@@ -127,8 +127,8 @@ func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 	w.nextPiece(ctx, s)
 }
 
-// discard deletes a copy that was fetched whole and is not what was sealed, and
-// begins again with the next source first: one of them has other bytes than it says.
+// discard deletes a fetched copy that does not match the seal. One of the sources used must be damaged, so it tells
+// them to check their copies and starts over with the next source.
 func (w *Worker) discard(ctx *runtime.Context, s *settling) {
 	for _, node := range s.ask.Sources[s.round:min(s.source+1, len(s.ask.Sources))] {
 		ctx.Send(ctx.Runtime().Peer(model.NodeID(node), w.cfg.Path), &messages.CheckCopy{Volume: s.ask.Volume, Cause: "a copy made from it is not what was sealed"})
@@ -137,7 +137,7 @@ func (w *Worker) discard(ctx *runtime.Context, s *settling) {
 	s.source = s.round
 	volumes, ask, replaced := w.cfg.Volumes, s.ask, s.why != ""
 	ctx.Offload(func() any {
-		if replaced { // the new bytes are gone already, and what is here is as it was
+		if replaced { // the replacement is already deleted, and the old copy is unchanged
 			return &settled{ask: ask, discarded: true}
 		}
 		if err := volumes.Drop(model.VolumeID(ask.Volume), ask.ReplicaGen); err != nil {
@@ -147,7 +147,7 @@ func (w *Worker) discard(ctx *runtime.Context, s *settling) {
 	})
 }
 
-// at is where the next piece begins.
+// at returns the offset of the next piece.
 func (s *settling) at() uint64 {
 	if s.making {
 		return volume.DataStart
@@ -155,7 +155,8 @@ func (s *settling) at() uint64 {
 	return s.end
 }
 
-// nextPiece measures a piece and asks the master (actors/master/repair) whether it may be fetched now.
+// nextPiece chooses the size of the next piece and asks the master (actors/master/repair) whether it may be fetched
+// now.
 func (w *Worker) nextPiece(ctx *runtime.Context, s *settling) {
 	if w.outOfSources(ctx, s) {
 		return
@@ -185,9 +186,9 @@ func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
 	return true
 }
 
-// Patience with others.
+// Timeouts for sources and for the master.
 const (
-	piecePatience = 2 * time.Second // and the time of its bytes on a slow link
+	piecePatience = 2 * time.Second // plus the transfer time at slowLink
 	slowLink      = 1 << 20         // bytes per second
 	grantPatience = 3 * time.Second // then the master is asked again
 	maxSilent     = 10
@@ -206,7 +207,7 @@ func (w *Worker) fetch(ctx *runtime.Context, s *settling) {
 	ctx.After(patience, settleDue{s.ask.Volume, s.asked})
 }
 
-// onSettleDue: what was waited for did not come, or its time has come.
+// onSettleDue handles a timeout of the master or of a source, or the end of a rate-limit pause.
 func (w *Worker) onSettleDue(ctx *runtime.Context, m settleDue) {
 	s := w.settling[m.volume]
 	if s == nil || s.asked != m.asked {
@@ -223,8 +224,8 @@ func (w *Worker) onSettleDue(ctx *runtime.Context, m settleDue) {
 	}
 }
 
-// onPiece writes what came. A source that has no more is passed over; what was
-// granted is fetched from the next.
+// onPiece writes a fetched piece. If the source failed or has no more bytes, it tries the next source under the same
+// grant.
 func (w *Worker) onPiece(ctx *runtime.Context, m *messages.ReadVolumeReply) {
 	s := w.settling[m.Volume]
 	if s == nil || s.awaits != awaitPiece || m.Header.GetRequest() != s.asked || m.Offset != s.at() {
@@ -238,11 +239,11 @@ func (w *Worker) onPiece(ctx *runtime.Context, m *messages.ReadVolumeReply) {
 	w.fill(ctx, s, m.Data)
 }
 
-// fill writes a piece; the first of a copy that is made anew makes it.
+// fill writes a piece. For the first piece of a new copy, it creates the copy.
 func (w *Worker) fill(ctx *runtime.Context, s *settling, data []byte) {
 	f := filling{volumes: w.cfg.Volumes, ask: s.ask, at: s.at(), data: data, why: s.why, beside: s.beside}
 	making := s.making
-	s.awaits, s.made, s.making, s.beside = awaitDisk, s.made || making, false, nil // it is at the disk
+	s.awaits, s.made, s.making, s.beside = awaitDisk, s.made || making, false, nil // the offloaded work owns beside
 	ctx.Offload(func() any {
 		if making {
 			if err := f.begin(); err != nil {
@@ -253,7 +254,7 @@ func (w *Worker) fill(ctx *runtime.Context, s *settling, data []byte) {
 	})
 }
 
-// giveUp closes and removes what was fetched beside a copy.
+// giveUp discards an unfinished replacement, if there is one.
 func (w *Worker) giveUp(ctx *runtime.Context, beside *volume.Replacement) {
 	if beside != nil {
 		ctx.Offload(func() any { return &givenUp{beside.Discard()} })

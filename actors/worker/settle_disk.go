@@ -12,16 +12,16 @@ import (
 type settled struct {
 	ask       *messages.SettleVolume
 	end       uint64
-	digest    []byte // of the whole, when it is complete
+	digest    []byte // set when the copy is complete
 	absent    bool   // there is no copy that could be completed
-	why       string // and what is here instead, empty: nothing
-	discarded bool   // what was fetched is deleted
+	why       string // why the existing copy is unusable; empty if there is none
+	discarded bool   // the fetched copy was deleted
 	beside    *volume.Replacement
 	err       error
 }
 
-// firstSettle judges what is here: it takes an older copy over, cuts what no file
-// names, and seals it if it is whole.
+// firstSettle inspects the local copy. It adopts a copy of an older replica generation, trims it to the sealed length,
+// and seals it if it is complete.
 func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	id := model.VolumeID(m.Volume)
 	state, here := volumes.State(id)
@@ -56,14 +56,13 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	if err != nil {
 		return &settled{ask: m, err: err}
 	}
-	// A copy that is not trusted is read, whatever it was sealed as.
+	// An adopted or suspect copy is read again, even if it is already sealed.
 	return sealIfWhole(volumes, m, end, adopted || m.Replace)
 }
 
-// followReopening brings the only copy of a volume to a generation that was logged and
-// that it never opened: the volume was sealed before the order came. Up to where that
-// generation began it is what the volume is; what it holds beyond is of the one before,
-// which nothing names any more.
+// followReopening moves a volume's only copy to a generation that is in the log but that the copy never opened, because
+// the volume was sealed before the order arrived. Bytes beyond the start of that generation belong to the previous one.
+// No file refers to them, so they are trimmed.
 func followReopening(volumes *volume.Store, m *messages.SettleVolume) error {
 	id := model.VolumeID(m.Volume)
 	if _, err := volumes.Fence(id); err != nil {
@@ -85,18 +84,18 @@ func sealIfWhole(volumes *volume.Store, m *messages.SettleVolume, end uint64, ag
 	return s
 }
 
-// filling is a piece on its way to the disk.
+// filling is a fetched piece to be written.
 type filling struct {
 	volumes *volume.Store
 	ask     *messages.SettleVolume
 	at      uint64
 	data    []byte
-	why     string // what is here is replaced; empty: there was nothing
+	why     string // why the existing copy is replaced; empty if there is none
 	beside  *volume.Replacement
 }
 
-// begin makes a new copy: in its place if that is empty, else beside the one that is
-// there, which is given up only when there is a whole one instead.
+// begin creates a new copy. If one exists already, the new copy is written beside it and replaces it only when
+// complete.
 func (f *filling) begin() error {
 	id, tier := model.VolumeID(f.ask.Volume), model.Tier(f.ask.Tier)
 	if f.why == "" {

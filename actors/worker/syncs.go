@@ -13,19 +13,19 @@ import (
 // bytes themselves take on an ordinary disk. The master compares workers by it.
 type syncs struct {
 	count, ns atomic.Int64    // since the last report, written by the volumes' actors
-	recent    []time.Duration // mean of each of the last reports in which something was synced
-	idle      int             // reports since the last of them
+	recent    []time.Duration // mean sync time of each recent report that had syncs
+	idle      int             // consecutive reports without a sync
 	probing   bool
 }
 
 const (
 	ordinarySpeed = 64 << 20 // bytes per second
-	// syncReports are looked at together, so that one slow moment says nothing.
+	// syncReports is how many reports the median covers, so that a single slow one is ignored.
 	syncReports = 3
-	// idleReports without a write, the disk is measured with a small one.
+	// idleReports is the number of reports without a write after which the disk is probed with a small write.
 	idleReports = 5
-	// watchedSync is how slow a disk must have been to be measured with every report while it
-	// is idle: when it is slow it gets no new content, and must be found to be fast again.
+	// watchedSync is the sync time from which an idle disk is probed with every report. A slow disk gets no new
+	// content, so only probes can show that it has recovered.
 	watchedSync = 20 * time.Millisecond
 )
 
@@ -59,7 +59,7 @@ func (s *syncs) report() (median time.Duration, probe bool) {
 	return median, s.idle >= idleReports || s.idle > 0 && sorted[len(sorted)-1] >= watchedSync
 }
 
-// probeSync measures an idle disk. A disk that does not answer is found by other means.
+// probeSync measures an idle disk. Hanging disks are detected in hang.go.
 func (w *Worker) probeSync(ctx *runtime.Context) {
 	if w.syncs.probing {
 		return

@@ -8,16 +8,16 @@ import (
 	"tiercel/messages"
 )
 
-// maxVerifying copies are read for the master at once; the next order is told to come again.
+// maxVerifying limits how many copies are verified for the master at once. Further orders are refused as overloaded.
 const maxVerifying = 8
 
-// verifyAsk is who wants to know whether a copy is sound.
+// verifyAsk is a VerifyCopy order and its sender.
 type verifyAsk struct {
 	to *actor.PID
 	m  *messages.VerifyCopy
 }
 
-// verifyCopy reads a copy, because another one is to go.
+// verifyCopy reads and verifies a copy. The master orders this before it drops another copy of the volume.
 func (w *Worker) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.VerifyCopy) {
 	ask := &verifyAsk{to, m}
 	if err := w.sealedHere(m); err != nil {
@@ -27,9 +27,9 @@ func (w *Worker) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.Ver
 	c := w.verifying[m.Volume]
 	switch {
 	case c != nil && c.ask.m.ReplicaGen == m.ReplicaGen && c.ask.m.Generation == m.Generation:
-		c.ask = ask // asked again; the answer will come
+		c.ask = ask // a retry; the reply follows when the check ends
 		return
-	case c != nil: // what is being read is another copy than this one
+	case c != nil: // an earlier copy of the volume is still being read
 		w.verified(ctx, ask, model.Errorf(model.CodeOverloaded, "verify copy", "an earlier copy of volume %d is being read; order it again later", m.Volume))
 		return
 	case len(w.verifying) >= maxVerifying:
@@ -46,7 +46,7 @@ func (w *Worker) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.Ver
 	})
 }
 
-// sealedHere reports why what is here is not the sealed copy that was asked for.
+// sealedHere returns nil if the local copy is the sealed copy that m names, and otherwise an error with the difference.
 func (w *Worker) sealedHere(m *messages.VerifyCopy) error {
 	state, here := w.cfg.Volumes.State(model.VolumeID(m.Volume))
 	switch {
@@ -62,7 +62,7 @@ func (w *Worker) sealedHere(m *messages.VerifyCopy) error {
 	return nil
 }
 
-// endVerify answers with what was found. What is here may have changed while it was read.
+// endVerify replies with the result. It checks the copy's state again, which may have changed during the read.
 func (w *Worker) endVerify(ctx *runtime.Context, m *checkEnded) {
 	ask := m.check.ask
 	delete(w.verifying, m.check.volume)

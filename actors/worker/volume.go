@@ -21,9 +21,8 @@ const (
 // lazySync is how long an append of an unsynced tier may stay in memory only.
 const lazySync = time.Second
 
-// Volume is the actor of one writable copy. The primary orders appends, makes
-// everything that waits durable with one fsync and sends it to the followers at
-// the same time; a batch never waits for a timer when the disk is idle.
+// Volume is the actor of one writable copy. The primary orders appends, writes all pending ones with one fsync, and
+// sends them to the followers at the same time. A batch never waits for a timer when the disk is idle.
 type Volume struct {
 	worker     *actor.PID
 	writer     *volume.Writer
@@ -34,21 +33,21 @@ type Volume struct {
 	self       string // node
 	primary    string
 	lone       bool          // the only member
-	followers  []*follower   // of the primary
-	patience   time.Duration // for a follower's acknowledgement
+	followers  []*follower   // set on the primary only
+	patience   time.Duration // timeout for a follower's acknowledgement
 
 	pending      []pendingAppend
 	pendingBytes int
-	busy         bool      // a batch, or a sync, is at the disk
-	busySince    time.Time // of that
+	busy         bool      // a write or sync is running
+	busySince    time.Time // when it started
 	flight       []*batch  // written or being written, oldest first, not yet answered
-	checking     bool      // a look at the followers and the own disk is due
+	checking     bool      // a checkDue timer is set
 
-	replicas []replica // of a follower: what waits for its disk
-	next     uint64    // of a follower: where the next batch must begin
+	replicas []replica // follower only: batches to write
+	next     uint64    // follower only: expected offset of the next batch
 
 	stopped   string // why no more appends are taken
-	suspect   string // the member that was the reason
+	suspect   string // the member that caused the stop
 	full      bool
 	dirty     bool // written but not synced (unsynced tiers)
 	syncTimer bool
@@ -63,17 +62,17 @@ type pendingAppend struct {
 	record  volume.Record
 }
 
-// batch is one group commit on its way to every member that must have it.
+// batch is one group commit in progress.
 type batch struct {
 	items  []pendingAppend
 	placed []volume.Placed
 	end    uint64
 	since  time.Time
-	done   bool // by the own disk
+	done   bool // the local write has finished
 	err    error
 }
 
-// appended is the result of one group commit on the own disk.
+// appended is the result of one group commit on the local disk.
 type appended struct {
 	batch  *batch
 	placed []volume.Placed
@@ -115,11 +114,11 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// onRestarting gives the generation up: what was under way when the actor failed
-// is unknown, so the master seals the volume and opens another.
+// onRestarting stops the volume, because the state of the writes in flight is unknown after a failure. The master then
+// seals it and opens another.
 func (v *Volume) onRestarting(ctx *runtime.Context) { v.stop(ctx, "the volume actor failed", "") }
 
-// onFenced ends appends: what is not answered yet goes elsewhere.
+// onFenced stops the volume. Unacknowledged appends fail, and the gateways retry them on other volumes.
 func (v *Volume) onFenced(ctx *runtime.Context) {
 	v.full = false
 	v.stop(ctx, "it was fenced by the master", "")
@@ -171,8 +170,7 @@ func (v *Volume) stoppedError() error {
 	return err
 }
 
-// flush starts the next group commit with everything that waits, up to a bound,
-// if every follower has credit for it.
+// flush starts the next group commit with up to maxBatchBytes of pending appends, if every follower has credit.
 func (v *Volume) flush(ctx *runtime.Context) {
 	if v.busy || len(v.pending) == 0 || v.stopped != "" || !v.credit() {
 		return
@@ -208,7 +206,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	b := m.batch
 	b.done, b.placed, b.end, b.err = true, m.placed, m.end, m.err
 	if m.err != nil && (len(v.followers) > 0 || v.writer.Poisoned() != nil) {
-		// The followers have what this disk does not; the copies differ from here on.
+		// The followers may hold bytes that this disk lacks, so the copies can differ from here on.
 		v.stopForDisk(ctx, m.err)
 		return
 	}
@@ -224,7 +222,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.flush(ctx)
 }
 
-// settleBatches answers the batches that every member has as its tier says.
+// settleBatches replies, in order, for the batches that failed or are as durable as their tier requires.
 func (v *Volume) settleBatches(ctx *runtime.Context) {
 	for len(v.flight) > 0 {
 		b := v.flight[0]
@@ -259,9 +257,8 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 	}
 }
 
-// stop takes no more appends and refuses those that wait or are not everywhere
-// they must be; the master hears of it through the worker. An append that is only
-// being synced when the volume turns full is still answered.
+// stop refuses further appends, fails the queued and in-flight ones, and notifies the master through the worker. If the
+// volume stops because it is full, the batches in flight complete normally.
 func (v *Volume) stop(ctx *runtime.Context, why, suspect string) {
 	if v.stopped == "" {
 		v.stopped, v.suspect = why, suspect
@@ -284,13 +281,13 @@ func (v *Volume) stop(ctx *runtime.Context, why, suspect string) {
 	v.answer(ctx, refused)
 }
 
-// toDisk notes that the disk has work of this volume from now on.
+// toDisk records the start of a disk operation and schedules the timeout check.
 func (v *Volume) toDisk(ctx *runtime.Context) {
 	v.busy, v.busySince = true, ctx.Now()
 	v.checkSoon(ctx)
 }
 
-// stopForDisk: the worker hears whether the disk has failed or is full.
+// stopForDisk stops the volume after a disk error, and records for the worker whether the disk itself failed.
 func (v *Volume) stopForDisk(ctx *runtime.Context, err error) {
 	if vfs.IsDiskFailure(err) {
 		v.shared.diskFailed.Store(true)
@@ -298,7 +295,7 @@ func (v *Volume) stopForDisk(ctx *runtime.Context, err error) {
 	v.stop(ctx, "the disk of "+v.self+" failed: "+err.Error(), v.self)
 }
 
-// scheduleLazySync bounds what a power loss can take from an unsynced tier.
+// scheduleLazySync schedules a sync, which bounds how much data of an unsynced tier a power loss can destroy.
 func (v *Volume) scheduleLazySync(ctx *runtime.Context) {
 	v.dirty = true
 	if !v.syncTimer {

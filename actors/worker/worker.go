@@ -14,13 +14,13 @@ import (
 	"tiercel/store/volume"
 )
 
-// Config is what the worker is told by the tree.
+// Config configures the worker.
 type Config struct {
 	Volumes         *volume.Store
 	Path            string // of this actor, on every node
 	CoordinatorPath string // on the master's node
-	RepairPath      string // on the master's node; grants the bytes of jobs
-	MemberPath      string // hears every capacity report
+	RepairPath      string // on the master's node; grants bandwidth to jobs
+	MemberPath      string // receives every capacity report
 	DiskType        string
 	MaxVolumeBytes  uint64
 	// ReserveBytes of the disk are kept free of new content, so that the log,
@@ -32,14 +32,14 @@ type Config struct {
 	// that workers that share one are known. Empty: not known.
 	FileSystem  string
 	ReportEvery time.Duration
-	// DiskBusy is for how long the disk has had work, by the system's counters; it may
-	// block. Nil, or false: what the volumes did to it is what counts.
+	// DiskBusy returns the disk's total busy time according to the operating system. It may block. If it is nil or
+	// returns false, the write time of the volumes is used instead.
 	DiskBusy func() (time.Duration, bool)
 	// AppendPatience is how long a primary waits for a follower's acknowledgement.
 	AppendPatience time.Duration
-	// Notices are what operators should know about this node; nil: nothing. It must not block.
+	// Notices, if not nil, returns messages about this node for operators. It must not block.
 	Notices func() []string
-	// Epoch is the highest that was obeyed, and UpdateNode makes a higher one durable.
+	// Epoch is the highest epoch accepted so far. UpdateNode makes a higher one durable.
 	Epoch      model.Epoch
 	UpdateNode func(func(*datadir.NodeFile)) error
 }
@@ -50,24 +50,24 @@ type Worker struct {
 	open                 map[uint64]*openVolume
 	opening              map[uint64]*opening
 	capacity             *messages.CapacityReport
-	epoch                model.Epoch // the highest obeyed, durable
+	epoch                model.Epoch // highest accepted epoch; durable
 	raising              bool        // a higher one is being made durable
-	orders               []order     // that wait for it
-	master               *actor.PID  // the coordinator of the newest epoch; nil: not heard in this life
+	orders               []order     // orders that wait for the higher epoch
+	master               *actor.PID  // coordinator of the newest epoch; nil before its first order
 	load                 load
 	settling             map[uint64]*settling
-	settings             *messages.Settings // nil: none heard, no limits
-	incoming             turns              // of bytes for copies that are settled here
+	settings             *messages.Settings // nil until received, which means no limits
+	incoming             turns              // rate limit for settling
 	verifying            map[uint64]*check
-	verifies             turns // of bytes that are read for that
+	verifies             turns // rate limit for verifying
 	scrub                scrub
 	disk                 diskHealth
 	syncs                syncs
 	syncMicros           uint64  // of the newest regular report
-	atWork               waiting // for the disk
-	reads                waiting // the same of reads for others
+	atWork               waiting // pending disk operations
+	reads                waiting // pending reads for other actors
 	readEnded, readTried time.Time
-	looking              bool // a look at atWork is due
+	looking              bool // a diskDue timer is set
 }
 
 type openVolume struct {
@@ -86,7 +86,7 @@ func New(cfg Config) *Worker {
 	}
 }
 
-// opening is an order to open a volume that is at the disk.
+// opening is an OpenVolume order in progress.
 type opening struct {
 	to  *actor.PID
 	ask *messages.OpenVolume
@@ -154,7 +154,7 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// onCheck handles what belongs to checks of copies.
+// onCheck handles the messages of scrubbing and verifying.
 func (w *Worker) onCheck(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.CheckCopy:
@@ -173,7 +173,7 @@ func (w *Worker) onCheck(ctx *runtime.Context, msg any) {
 // reportPage bounds the volumes of one answer.
 const reportPage = 2000
 
-// reportVolumes answers a master's pull: what is on disk, as it is.
+// reportVolumes replies with one page of the states of the local copies.
 func (w *Worker) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.ReportVolumes) {
 	reply := &messages.ReportVolumesReply{
 		Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(), Capacity: w.capacity,
@@ -208,9 +208,8 @@ func (w *Worker) report(s *volume.State, now time.Time) *messages.VolumeReport {
 	return r
 }
 
-// openVolume creates a copy or reopens it at a new generation, in the role that
-// the order of members gives this node. Asking again for what is open already is
-// answered yes.
+// openVolume creates a copy or reopens it at a new generation. The first member is the primary. A repeated order for a
+// volume that is still open succeeds.
 func (w *Worker) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.OpenVolume) {
 	if o := w.open[m.Volume]; o != nil && o.generation >= m.Generation {
 		reply := w.openReply(ctx, m, nil)
@@ -223,7 +222,7 @@ func (w *Worker) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.Ope
 		return
 	}
 	if o := w.opening[m.Volume]; o != nil && o.ask.Generation == m.Generation {
-		o.to, o.ask = to, m // asked again; the answer will come
+		o.to, o.ask = to, m // a retry; the reply follows when the volume is open
 		return
 	}
 	volumes, o := w.cfg.Volumes, &opening{to, m}
@@ -243,7 +242,7 @@ func (w *Worker) openReply(ctx *runtime.Context, m *messages.OpenVolume, err err
 func openWriter(volumes *volume.Store, m *messages.OpenVolume) (*volume.Writer, error) {
 	id := model.VolumeID(m.Volume)
 	if state, here := volumes.State(id); here && m.Start == 0 && m.Generation <= state.Generation && m.ReplicaGen != state.ReplicaGen && state.End > volume.DataStart {
-		// Numbers are given once. What is here is of a log that the cluster has forgotten.
+		// A log never reuses a volume id, so the local copy belongs to a log that the cluster has lost.
 		if _, err := volumes.Fence(id); err != nil {
 			return nil, err
 		}
@@ -268,8 +267,8 @@ func (w *Worker) onOpened(ctx *runtime.Context, m *volumeOpened) {
 	ctx.Send(m.to, w.openReply(ctx, m.ask, m.err))
 }
 
-// A volume is a small part of the disk it lies on, so that moving one evens disks out,
-// but not so small that there are very many.
+// Volumes must be small relative to their disk, so that rebalancing can even out disks. The minimum size keeps their
+// number low.
 const (
 	volumesPerDisk  = 64
 	leastFullVolume = 64 << 20
@@ -319,8 +318,7 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	w.open[m.ask.Volume] = v
 }
 
-// fenceVolume makes sure that no append of this generation lands any more, and
-// says how long the copy is.
+// fenceVolume blocks further appends of this generation, and replies with the copy's watermark and digest.
 func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.FenceVolume) {
 	if o := w.open[m.Volume]; o != nil && o.generation == m.Generation {
 		o.writable = false
@@ -331,7 +329,7 @@ func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fe
 		id := model.VolumeID(m.Volume)
 		watermark, err := volumes.Fence(id)
 		f := &volumeFenced{to: to, ask: m, watermark: watermark, err: err}
-		// One that is being received is fenced, and has no digest to speak of.
+		// A copy that is still being received has no digest yet.
 		if state, _ := volumes.State(id); err == nil && !state.Partial {
 			f.digest, f.err = volumes.Seal(id, watermark)
 		}
@@ -363,13 +361,13 @@ func (w *Worker) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 		}
 	}
 	if !m.Full {
-		// Nobody has to act: another volume takes its place. What failed, if anything did, is logged by itself.
+		// Not a warning: another volume takes its place, and any underlying failure is logged separately.
 		ctx.Log().Info("a volume stopped taking appends", "volume", m.Volume, "cause", m.Cause)
 	}
 	ctx.Send(w.master, m)
 }
 
-// orderMessage is what a master may order; its header carries the epoch.
+// orderMessage is an order of the master; its header carries the epoch.
 type orderMessage interface {
 	proto.Message
 	GetHeader() *messages.Header
