@@ -6,14 +6,13 @@ import (
 	"time"
 )
 
-// maxToldChanges bounds how many tokens of each sort Changes names.
+// maxToldChanges limits the names that Changes.String lists for each kind of change.
 const maxToldChanges = 20
 
-// Changes is what a table of tokens has become, by names. It holds no hash.
+// Changes lists the differences between two token tables by name. It holds no hashes.
 type Changes struct{ Added, Revoked, Changed []string }
 
-// ChangesBetween compares two tables; names are in the order of the newer one, those that
-// are revoked in the order of the older. The older may be nil: everything was added.
+// ChangesBetween compares two tables. Names keep their table's order. If older is nil, all tokens count as added.
 func ChangesBetween(older, newer *Table) (c Changes) {
 	before, now := map[string]*Entry{}, map[string]bool{}
 	var was []Entry
@@ -39,10 +38,10 @@ func ChangesBetween(older, newer *Table) (c Changes) {
 	return c
 }
 
-// None reports whether the tables let in the same.
+// None reports whether nothing changed.
 func (c Changes) None() bool { return len(c.Added)+len(c.Revoked)+len(c.Changed) == 0 }
 
-// String tells of the changes in one bounded line, for logs.
+// String describes the changes in one bounded line, for logs.
 func (c Changes) String() string {
 	if c.None() {
 		return "the tokens are the same as before"
@@ -63,7 +62,7 @@ func (c Changes) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// may is the role and the reach of a token.
+// may describes the role and scope of a token.
 func (e *Entry) may() string { return string(e.Role) + " of " + e.reach() }
 
 func (e *Entry) reach() string {
@@ -80,7 +79,7 @@ func (e *Entry) ends() string {
 	return e.Expires.UTC().Format(time.RFC3339)
 }
 
-// changed says in what now differs from e; empty: in nothing.
+// changed describes how now differs from e, or returns "".
 func (e *Entry) changed(now *Entry) string {
 	var out []string
 	if e.Hash != now.Hash {

@@ -1,10 +1,8 @@
-// Package access owns what a bearer token is: its form, the hash that is kept of it, who
-// it makes of its bearer, and until when. It holds no secret: a table of tokens is made
-// of hashes, and a secret is seen only while it is compared.
+// Package access defines bearer tokens and S3 keys: their format, role, tenant and expiry. A table stores only the hash
+// of a token, never the token itself.
 //
-// It refuses entries that are not clear about who, what, whose and until when, and it
-// refuses all of a table rather than part of it: an operator must not believe that a
-// token works, or is gone, when it is not.
+// One invalid entry makes the whole table invalid. A partly loaded table would mislead the operator about which tokens
+// work.
 //
 // A secret is 256 random bits, so an unsalted SHA-256 is enough to keep it: there is
 // nothing to guess that a slow hash would protect.

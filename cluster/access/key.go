@@ -11,11 +11,10 @@ import (
 	"tiercel/cluster/model"
 )
 
-// DefaultKey is the access key, and the secret key, of a node that asks nobody for a token.
+// DefaultKey is the access key, and the secret key, of a node without authentication.
 const DefaultKey = "tiercel"
 
-// Key is a pair of keys with which clients of S3 sign their requests. Its secret must be known to who checks a
-// signature, so it is kept as it is, and Hash is of both.
+// Key is an S3 key pair. Checking a signature needs the secret, so it is stored unhashed. Hash covers both keys.
 type Key struct {
 	Entry
 	Access, Secret string
@@ -70,7 +69,7 @@ func isKeyText(s string, least int) bool {
 	return len(s) >= least && len(s) <= maxKeyBytes
 }
 
-// Key returns the secret key that belongs to an access key, and whose it is now.
+// Key returns the secret key and the principal of an access key, or unauthenticated if it is unknown or expired.
 func (t *Table) Key(access string, now time.Time) (secret string, who *model.Principal, err error) {
 	const op = "authenticate"
 	k := t.keys[access]

@@ -19,7 +19,7 @@ const (
 
 var secretLength = len(SecretPrefix) + base64.RawURLEncoding.EncodedLen(secretBytes)
 
-// Hash is what is kept of a secret.
+// Hash is the stored form of a secret.
 type Hash [sha256.Size]byte
 
 // String writes a hash as it stands in a token file.
@@ -34,8 +34,8 @@ func NewSecret(random io.Reader) (string, error) {
 	return SecretPrefix + base64.RawURLEncoding.EncodeToString(raw[:]), nil
 }
 
-// HashOf hashes a secret; invalid_argument for a text that NewSecret could not have made,
-// which may be short enough to be guessed.
+// HashOf hashes a secret. It returns invalid_argument unless the secret has the format of NewSecret, because other
+// secrets may be guessable.
 func HashOf(secret string) (Hash, error) {
 	encoded, ok := strings.CutPrefix(secret, SecretPrefix)
 	if ok && len(secret) == secretLength {

@@ -22,7 +22,7 @@ type Entry struct {
 	Name    string
 	Hash    Hash
 	Role    model.Role
-	Tenant  string    // of a tenant; empty with Cluster
+	Tenant  string    // empty if Cluster is set
 	Cluster bool      // bound to the cluster instead
 	Expires time.Time // zero: never
 }
@@ -52,7 +52,7 @@ func (e *Entry) Check() (problems []error) {
 	return problems
 }
 
-// CheckName says what is wrong with a token's name, which goes into logs.
+// CheckName returns an error if a token's name is reserved or not safe to log.
 func CheckName(name string) error {
 	if name == "" || len(name) > maxNameBytes {
 		return fmt.Errorf("name: must have 1 to %d characters", maxNameBytes)
@@ -69,8 +69,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Remark is what who makes the token should know of it; empty: it is as it looks. An admin
-// manages the cluster (httpapi/routes.go), and no request of that kind is of one tenant.
+// Remark returns a warning for the creator of a token, or "". The admin role adds nothing to a tenant's token, because
+// all admin routes concern the whole cluster (httpapi/routes.go).
 func (e *Entry) Remark() string {
 	if e.Role == model.RoleAdmin && !e.Cluster {
 		return "bound to a tenant, an admin may do what read-write may and no more; what manages the cluster is for admins bound to it"
@@ -81,7 +81,7 @@ func (e *Entry) Remark() string {
 // Expired reports whether the token has ended at a moment.
 func (e *Entry) Expired(now time.Time) bool { return !e.Expires.IsZero() && !now.Before(e.Expires) }
 
-// Principal is who the bearer of the token is.
+// Principal returns the identity that the token grants.
 func (e *Entry) Principal() model.Principal {
 	return model.Principal{Name: e.Name, Role: e.Role, Tenant: e.Tenant}
 }
@@ -89,8 +89,8 @@ func (e *Entry) Principal() model.Principal {
 // Table is a set of tokens; it never changes.
 type Table struct {
 	entries []Entry
-	// byStart finds entries by the first bytes of their hash. How long that takes tells
-	// nothing about a secret: the hash of a guess is nothing the guesser can steer.
+	// byStart finds entries by the first bytes of their hash. The lookup time leaks nothing about a secret, because an
+	// attacker cannot choose the hash of a guess.
 	byStart map[uint64][]*Entry
 	listed  []Key
 	keys    map[string]*Key // by access key
@@ -143,7 +143,7 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 	return t, nil
 }
 
-// all are the tokens and the keys.
+// all returns the tokens and the keys.
 func (t *Table) all() []Entry {
 	out := t.Entries()
 	for _, k := range t.listed {
@@ -157,8 +157,7 @@ func startOf(h Hash) uint64 { return binary.BigEndian.Uint64(h[:8]) }
 // Entries lists the tokens in the order in which they were given.
 func (t *Table) Entries() []Entry { return append([]Entry(nil), t.entries...) }
 
-// Identify returns who bears a secret now; unauthenticated when nobody does any more, or
-// ever did.
+// Identify returns the principal of a secret, or unauthenticated if the token is malformed, unknown or expired.
 func (t *Table) Identify(secret string, now time.Time) (*model.Principal, error) {
 	const op = "authenticate"
 	hash, err := HashOf(secret)

@@ -10,19 +10,18 @@ import (
 	"tiercel/messages"
 )
 
-// Page is a part of the files concerned, in order of tenant and path.
+// Page is one page of affected files, ordered by tenant and path.
 type Page struct {
 	Files []*messages.AffectedFile
-	// Next is passed as after; empty at the end. Within: it is inside of a file, whose
-	// other pieces come with the next page under the same name; see Merge.
+	// Next is the cursor for the next page, empty at the end. Within is true if the page ends inside a file. The next
+	// page may then list that file again; see Merge.
 	Next   string
 	Within bool
 }
 
-// Files goes on behind after, empty at the beginning, over the files of a tenant, empty
-// for all, for about so many rows and up to limit files. It costs what it looks at, and
-// one look at each volume; nothing more when no volume is concerned. What the cluster
-// keeps for itself is left out: nobody stored it, and nobody could store it again.
+// Files returns up to limit affected files after the cursor after ("" to start). An empty tenant means all tenants. It
+// checks every volume once and, if any is affected, scans about rows catalog rows. The cluster's own files are left
+// out, because no user could store them again.
 func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	volumes := concerned(c)
 	if len(volumes) == 0 {
@@ -57,10 +56,10 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	return p
 }
 
-// MaxVolumes bounds the volumes that are named of one file.
+// MaxVolumes limits the volumes listed for one file.
 const MaxVolumes = 64
 
-// Merge appends a file, or adds its pieces to the last one when it is that.
+// Merge appends f, or merges it into the last entry if both are the same file.
 func Merge(files []*messages.AffectedFile, f *messages.AffectedFile) []*messages.AffectedFile {
 	if len(files) == 0 || files[len(files)-1].Tenant != f.Tenant || files[len(files)-1].Path != f.Path {
 		return append(files, f)
@@ -80,13 +79,13 @@ func Merge(files []*messages.AffectedFile, f *messages.AffectedFile) []*messages
 	return files
 }
 
-// concern is a volume of which something cannot be read.
+// concern is a volume with unreadable content.
 type concern struct {
 	row  *messages.VolumeRow
-	rest messages.ContentState // of what is not in a lost range
+	rest messages.ContentState // state outside the lost ranges
 }
 
-// concerned finds the volumes of which something cannot be read.
+// concerned returns the volumes with unreadable content.
 func concerned(c *catalog.Catalog) map[uint64]concern {
 	volumes := make(map[uint64]concern)
 	for _, row := range c.Volumes() {
@@ -101,7 +100,7 @@ func concerned(c *catalog.Catalog) map[uint64]concern {
 	return volumes
 }
 
-// restState is how a volume stands where nothing is logged as lost.
+// restState returns the state of a volume's content outside its lost ranges.
 func restState(row *messages.VolumeRow, stands replication.Standing) messages.ContentState {
 	switch {
 	case compaction.Damaged(row):
@@ -114,7 +113,7 @@ func restState(row *messages.VolumeRow, stands replication.Standing) messages.Co
 	return messages.ContentState_CONTENT_STATE_UNSPECIFIED
 }
 
-// pieceState is how one extent of such a volume stands.
+// pieceState returns the state of one extent of an affected volume.
 func pieceState(v concern, e *messages.Extent) messages.ContentState {
 	if catalog.ExtentState(v.row, e) == catalog.ExtentLost {
 		return messages.ContentState_CONTENT_LOST

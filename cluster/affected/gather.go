@@ -5,26 +5,25 @@ import (
 	"tiercel/messages"
 )
 
-// Gathering makes one answer of several pages: whole files only, at most Limit of them,
-// of one state only unless that is CONTENT_STATE_UNSPECIFIED.
+// Gathering combines pages into one answer of at most Limit files. State, if set, filters the files.
 type Gathering struct {
 	Limit int
 	State messages.ContentState
 
 	Files []*messages.AffectedFile
-	Next  string // where another gathering goes on; empty: the end
+	Next  string // cursor for the next answer; empty at the end
 
-	pending []*messages.AffectedFile // since the page before the file that the walk is in
+	pending []*messages.AffectedFile // held back until a page ends between files
 }
 
-// Add takes the page that begins where the one before ended. more: another one is
-// wanted, whatever was spent; room: it may be.
+// Add takes the next page. more is true if the page ended inside a file, so that the caller must add another one. room
+// is true if further pages exist and Limit is not reached.
 func (g *Gathering) Add(p Page) (more, room bool) {
 	for _, f := range p.Files {
 		g.pending = Merge(g.pending, f)
 	}
 	if p.Within {
-		return true, true // what is pending may not be the worst of it
+		return true, true // a later extent may be in a worse state
 	}
 	g.Next = p.Next
 	for _, f := range g.pending {

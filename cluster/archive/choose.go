@@ -5,19 +5,18 @@ import (
 	"slices"
 )
 
-// Base is what a recovery may build on: a checkpoint, and the journal that follows it.
+// Base is a starting point for a recovery: a checkpoint, and the journal that follows it.
 type Base struct {
 	Generation uint64
 	Index      uint64 // of the checkpoint
-	Of         uint32 // its parts
+	Of         uint32 // number of its parts
 	Segments   []Item // in order, without a gap
-	To         uint64 // log index that they go up to
+	To         uint64 // last log index of the segments
 }
 
-// Candidates lists the bases that were found, the best first: the highest generation,
-// in it the one that goes furthest, of those the older checkpoint. It has seen more
-// commits go by in its journal, and knows better which records they named. Whether the
-// bytes are right only reading tells: who finds a checkpoint damaged takes the next.
+// Candidates returns the usable bases, the best first: highest generation, then highest log index, then oldest
+// checkpoint. An older checkpoint has a longer journal, which identifies more records as committed. Content is not
+// checked here; if a checkpoint is damaged, the caller tries the next base.
 func Candidates(found []Item) (bases []Base) {
 	for _, p := range complete(found) {
 		b := Base{Generation: p.generation, Index: p.index}

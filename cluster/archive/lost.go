@@ -9,12 +9,11 @@ import (
 	"tiercel/messages"
 )
 
-// LostFound is where a recovery puts what the recovered catalog does not know.
+// LostFound is where a recovery puts the data that the recovered catalog does not know.
 const LostFound = "/lost+found"
 
-// LostPath is the path of a record, or of an upload by its id, under LostFound: that of
-// the write, with what makes it unique behind it. A path that would become too long
-// loses its end; the metadata has it whole.
+// LostPath returns the path under LostFound for a record or an upload: the original path plus a unique suffix. A path
+// that gets too long is truncated; LostMeta keeps the full one.
 func LostPath(generation uint64, original string, volume, offset uint64, part uint32) string {
 	suffix := fmt.Sprintf("~%d-%d", volume, offset)
 	if part > 0 {
@@ -30,7 +29,7 @@ func LostPath(generation uint64, original string, volume, offset uint64, part ui
 	return path + suffix
 }
 
-// LostMeta is the metadata of such a file: where the writer wanted it.
+// LostMeta returns the metadata of a file under LostFound: its original path and part number.
 func LostMeta(original string, part uint32) map[string]string {
 	meta := map[string]string{"original-path": original}
 	if part > 0 {
@@ -39,10 +38,8 @@ func LostMeta(original string, part uint32) map[string]string {
 	return meta
 }
 
-// Identical reports whether a record that the recovered catalog does not know is what lies
-// at its path already: a client repeated its put, and the first try was stored, too. row is
-// the file of the same tenant and path, nil: there is none. A part of a larger file is no
-// whole content, and never identical; a version that was renamed is elsewhere.
+// Identical reports whether an unknown record has the size and checksum of row, the file at its path (nil if none).
+// This happens when a client retried a put and both attempts were stored. A part of a larger file is never identical.
 func Identical(row *messages.FileRow, bytes uint64, crc, parts uint32) bool {
 	return row != nil && parts <= 1 && row.SizeBytes == bytes && row.Crc32C == crc
 }

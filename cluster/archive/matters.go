@@ -5,10 +5,9 @@ import (
 	"tiercel/messages"
 )
 
-// Matters reports whether a recovery that lacks a command would differ in anything a
-// user could notice. The archive's own files do not matter: each would be followed by
-// a segment that says so, for ever. Nor do reports of progress, which the next one
-// replaces, and what only this life of the log means.
+// Matters reports whether users would notice if a recovery lacked the command. Writes of the archive's own files do not
+// matter; otherwise each segment would cause another one. Neither do progress reports and state that only the running
+// cluster needs.
 func Matters(cmd *messages.Command) bool {
 	switch k := cmd.GetKind().(type) {
 	case nil:

@@ -15,7 +15,7 @@ const (
 	Journal                    // a run of log entries
 )
 
-// Item is one file of the archive, as its path tells.
+// Item is one file of the archive, parsed from its path.
 type Item struct {
 	Kind       Kind
 	Generation uint64 // of the cluster
@@ -40,7 +40,7 @@ func (i Item) Path() string {
 	return fmt.Sprintf("%s%016x-%016x-%016x", journalDir, i.Generation, i.From, i.To)
 }
 
-// Parse reads a path of the system's tenant; not ok for one that Path never gives.
+// Parse is the inverse of Path. ok is false for any other path.
 func Parse(path string) (item Item, ok bool) {
 	if rest, is := strings.CutPrefix(path, checkpointDir); is {
 		n, ok := numbers(strings.Replace(rest, "/", "-", 1), 4)
@@ -61,7 +61,7 @@ func Parse(path string) (item Item, ok bool) {
 // maxParts bounds a checkpoint: a quarter of a TiB in parts of PartBytes.
 const maxParts = 1 << 16
 
-// PartBytes of a checkpoint are one file: one record in a volume.
+// PartBytes is the size of a checkpoint's parts. Each part is one file and one record.
 const PartBytes = 4 << 20
 
 func numbers(text string, count int) (out []uint64, ok bool) {

@@ -7,14 +7,13 @@ import (
 
 // Limits of what is kept.
 const (
-	// MinCheckpointBytes of journal come before another checkpoint, and at least as many
-	// as the newest has: what is written twice stays in proportion to what is written.
+	// MinCheckpointBytes is the journal size that triggers a checkpoint. The journal must also be as large as the
+	// newest checkpoint, which bounds write amplification.
 	MinCheckpointBytes = 16 << 20
-	// MaxSegments of journal come before another checkpoint: a recovery reads them all.
+	// MaxSegments is the number of journal segments that triggers a checkpoint. A recovery must read them all.
 	MaxSegments = 512
-	// KeepCheckpoints are the complete ones that are kept, with the journal since the
-	// oldest of them. Two: should the newest rot, the one before it and the journal
-	// still tell it all.
+	// KeepCheckpoints is the number of complete checkpoints to keep, with the journal since the oldest. If the newest
+	// is damaged, a recovery uses the one before.
 	KeepCheckpoints = 2
 )
 
@@ -24,19 +23,18 @@ type Input struct {
 	Items      []Item // the catalog's rows of the system's tenant
 	// Under is the log index of a checkpoint that is being written; 0: none.
 	Under uint64
-	// Segments of journal come before another checkpoint; 0: MaxSegments.
+	// Segments overrides MaxSegments unless it is 0.
 	Segments int
 	// Gone is a log index up to which the log is known to have been truncated; 0: none.
 	Gone uint64
 }
 
-// Output is what there is, and what to do.
+// Output is the state of the archive and the work that is due.
 type Output struct {
-	// Newest is the log index of the newest complete checkpoint of this generation, 0:
-	// there is none; Bytes are its size.
+	// Newest is the log index of the newest complete checkpoint of this generation, or 0. Bytes is its size.
 	Newest, Bytes uint64
-	// Journaled is the log index behind which the journal goes on. It may lie below
-	// Newest: the checkpoint before that one needs the journal without a gap, too.
+	// Journaled is the log index after which the next segment starts. It may lie below Newest: the checkpoint before
+	// that one needs the journal without a gap, too.
 	Journaled uint64
 	// Checkpoint says that another one is due.
 	Checkpoint bool
@@ -76,8 +74,7 @@ func complete(items []Item) (points []point) {
 	return points
 }
 
-// follow goes from a log index on through segments of one generation as long as there
-// is no gap, and returns those it needs, in order, and how far they go.
+// follow returns the segments of a generation that continue a log index without a gap, and the last index they cover.
 func follow(items []Item, generation, from uint64) (segments []Item, to uint64) {
 	for _, i := range items {
 		if i.Kind == Journal && i.Generation == generation && i.To > from {
@@ -98,7 +95,7 @@ func follow(items []Item, generation, from uint64) (segments []Item, to uint64) 
 	return needed, to
 }
 
-// Plan says what the archive has, what is due, and what may go.
+// Plan decides whether a checkpoint is due and which files can be deleted.
 func Plan(in Input) Output {
 	points := complete(in.Items)
 	out := Output{Retire: retire(in, points)}
@@ -134,10 +131,10 @@ func Plan(in Input) Output {
 	return out
 }
 
-// retire lists what neither the kept checkpoints nor the journal since them need.
+// retire returns the files that belong neither to the kept checkpoints nor to their journal.
 func retire(in Input, points []point) (out []Item) {
 	if len(points) == 0 {
-		return nil // whatever there is may be all that a recovery has
+		return nil // without a complete checkpoint, a recovery may need any file
 	}
 	kept := points[:min(len(points), KeepCheckpoints)]
 	for _, i := range in.Items {

@@ -46,11 +46,11 @@ func Parts(workers []Worker) []Part {
 
 type fileSystem struct{ total, free pool }
 
-// pool divides what a file system has among the workers that ask for more than that.
+// pool divides the space of a file system among workers whose reports may add up to more.
 type pool struct {
 	has   uint64 // of the whole file system
 	asked uint64 // by all workers together
-	taken uint64 // of asked, by the workers before
+	taken uint64 // part of asked that take has handled
 }
 
 func (p *pool) add(asked, has uint64) {
@@ -58,8 +58,7 @@ func (p *pool) add(asked, has uint64) {
 	p.has = max(p.has, has)
 }
 
-// take returns the share for the next part of what was asked. All shares add up to has
-// exactly, or to asked if that is less.
+// take returns the share for the next worker. All shares add up to has exactly, or to asked if that is less.
 func (p *pool) take(asked uint64) uint64 {
 	before := p.share(p.taken)
 	p.taken += asked

@@ -16,13 +16,12 @@ const (
 	MaxRetiringBytes = 4 << 30
 	// MaxDead bounds the volumes without content that are given up at once.
 	MaxDead = 64
-	// MaxSalvage bounds the damaged volumes with content that are on their way out at once.
-	// They have a bound of their own: what nobody can read stays until it is deleted.
+	// MaxSalvage limits the damaged volumes that retire at once. The limit is separate because such a volume stays
+	// until its unreadable files are deleted.
 	MaxSalvage = 16
 	// DefaultDeadShare is used until the cluster has settings; nothing is merged then.
 	DefaultDeadShare = 0.3
-	// ShortDeadShare is used for volumes on a disk that is short of space, if it is below the
-	// setting: there, little is worth copying the rest.
+	// ShortDeadShare caps the dead share setting for volumes on a disk that is short of space.
 	ShortDeadShare = 0.05
 )
 
@@ -33,9 +32,9 @@ type Choice struct {
 	Cause              string
 }
 
-// Plan returns what to retire now, the cheapest first, and for each volume that is
-// due and cannot be emptied the reason. A zero dead share means never, and so does
-// a zero size for merging. short reports whether the disk of a worker is short of space.
+// Plan returns the volumes to retire now, the cheapest first, and the reasons why other due volumes cannot be emptied.
+// A zero dead share means never, and so does a zero size for merging. short reports whether the disk of a worker is
+// short of space.
 func Plan(rows []*messages.VolumeRow, settings *messages.Settings, short func(node string) bool) (choices []Choice, blockers []string) {
 	p := planner{deadShare: DefaultDeadShare, open: make(map[uint32]bool), short: short}
 	if settings != nil {
@@ -66,9 +65,9 @@ type planner struct {
 	deadShare  float64
 	mergeBelow uint64
 	short      func(node string) bool
-	open       map[uint32]bool // tiers with a volume that may take what is moved
-	dead       int             // on their way out, without content
-	retiring   int             // with content
+	open       map[uint32]bool // tiers with an open volume to move content to
+	dead       int             // retiring volumes without content
+	retiring   int             // retiring volumes with content
 	bytes      uint64          // of that content
 	salvaged   int             // with content, and damaged in every copy
 	choices    []Choice
@@ -79,7 +78,7 @@ func choice(row *messages.VolumeRow, cause string) Choice {
 	return Choice{Volume: row.Id, Generation: row.Generation, LiveBytes: uint64(max(row.LiveBytes, 0)), Cause: cause}
 }
 
-// count takes what is there already into account.
+// count records a volume that is open or already retiring.
 func (p *planner) count(row *messages.VolumeRow) {
 	switch {
 	case row.State == messages.VolumeState_OPEN:
@@ -95,7 +94,7 @@ func (p *planner) count(row *messages.VolumeRow) {
 	}
 }
 
-// deadShare is the part of a sealed volume that nothing names.
+// deadShare returns the share of a sealed volume that no file refers to.
 func deadShare(row *messages.VolumeRow) float64 {
 	if row.SealedEnd == 0 {
 		return 0
@@ -112,14 +111,14 @@ func Damaged(row *messages.VolumeRow) bool {
 		switch {
 		case m.Damaged:
 			damaged = true
-		case m.Verified, m.Job == 0: // good, or as good as its worker says when it is back
+		case m.Verified, m.Job == 0: // good, or possibly good once its worker is back
 			return false
 		}
 	}
 	return damaged && row.GetLiveBytes() > 0
 }
 
-// salvage chooses a volume that is damaged in every copy: what can be read is moved.
+// salvage chooses a volume that is damaged in every copy, so that its readable records are moved.
 func (p *planner) salvage(row *messages.VolumeRow) {
 	if why := p.blocked(row); why != "" {
 		p.blockers = append(p.blockers, fmt.Sprintf("volume %d: %s", row.Id, why))
@@ -173,8 +172,7 @@ func SealToReclaim(row *messages.VolumeRow, room func(node string) (writable, ne
 	return short
 }
 
-// take chooses a volume with content, unless it cannot be emptied or there is
-// enough to do.
+// take chooses a volume with content, unless it cannot be emptied or a limit is reached.
 func (p *planner) take(row *messages.VolumeRow, cause string) {
 	if why := p.blocked(row); why != "" {
 		p.blockers = append(p.blockers, fmt.Sprintf("volume %d: %s", row.Id, why))

@@ -36,7 +36,7 @@ func FreeClass(free, total uint64) int {
 	return 2
 }
 
-// Refusal is why a candidate cannot be master; empty: it can.
+// Refusal returns why a candidate cannot be master, or "".
 func (c Candidate) Refusal() string {
 	switch {
 	case !c.Voter:
@@ -61,9 +61,8 @@ func Compare(a, b Candidate) int {
 	)
 }
 
-// HandsOver reports whether the master gives the lead to the best candidate: that is
-// better by class, and no operator has promoted the master. A promotion is no longer kept
-// by one that is not healthy, whose disk is slow, or that has next to no room for its log.
+// HandsOver reports whether the master should hand over to best, which must be of a better class. A master that an
+// operator promoted stays, unless it is unhealthy or its disk is slow or nearly full.
 func HandsOver(self, best Candidate, promoted bool) bool {
 	if promoted && self.State == messages.WorkerState_HEALTHY && !self.SlowDisk && FreeClass(self.Free, self.Total) > 0 {
 		return false
@@ -99,17 +98,16 @@ func Rank(candidates []Candidate) []*messages.Candidate {
 		}
 		out[i] = &messages.Candidate{
 			Node: c.Node, RaftId: c.RaftID, Rank: uint32(i), Refusal: c.Refusal(), Terms: terms,
-			// For people: the order is by the terms one after the other, not by this sum.
+			// Only for display. The ranking compares the terms one by one.
 			Score: 0.5*terms["health"] + 0.3*terms["disk"] + 0.2*terms["free_class"],
 		}
 	}
 	return out
 }
 
-// CampaignDelay is how long after the master has fallen silent the candidate of a
-// rank campaigns. The best waits for a tick and a half: the others notice the
-// silence at ticks of their own, and until then they ignore whoever asks. The next
-// follow two ticks apart, so that the better one has asked before they begin.
+// CampaignDelay returns how long a candidate waits to campaign after the master falls silent. Rank 0 waits 1.5 ticks,
+// because other voters ignore vote requests until their own tick notices the silence. Each further rank waits two more
+// ticks.
 func CampaignDelay(rank uint32, tick time.Duration) time.Duration {
 	return time.Duration(min(rank, 16))*2*tick + 3*tick/2
 }

@@ -23,7 +23,7 @@ const (
 	slowAfter        = 3 * time.Second
 	trustedAfter     = 30 * time.Second
 	trustedAfterMost = 10 * time.Minute
-	// measuredFor is how old a measurement may be: of a worker that says nothing more no speed is known.
+	// measuredFor is the age at which a measurement is ignored.
 	measuredFor = 10 * time.Second
 )
 
@@ -32,7 +32,7 @@ type SlowDisks struct{ disks map[string]*diskState }
 
 type diskState struct {
 	slow     bool
-	changing time.Time // since when it has been measured as the opposite; zero: it is not
+	changing time.Time // since when measurements contradict slow; zero if they agree
 	trusted  time.Time // when it was last found to be fast again
 	wait     time.Duration
 	reason   string
@@ -51,8 +51,8 @@ func (s *SlowDisks) Judge(disks []DiskSpeed, now time.Time) {
 	for _, d := range disks {
 		state := s.disks[d.Node]
 		if state == nil {
-			// The first judgement is made at once: a new master must not think well of a disk that
-			// the one before it gave the lead away for. Workers report no single measurement.
+			// Judge a new disk at once, so that a new master does not trust the slow disk that made the old master hand
+			// over. Workers never report a single sample.
 			state = &diskState{wait: trustedAfter, changing: now.Add(-slowAfter)}
 		}
 		judged[d.Node] = state
@@ -66,7 +66,7 @@ func (s *SlowDisks) Judge(disks []DiskSpeed, now time.Time) {
 	s.disks = judged
 }
 
-// Reason returns why a worker's disk is slow, for people; empty: it is not.
+// Reason returns why a worker's disk is slow, or "".
 func (s *SlowDisks) Reason(node string) string {
 	if d := s.disks[node]; d != nil && d.slow {
 		return d.reason
@@ -112,7 +112,7 @@ func slowReason(sync, peers time.Duration) string {
 	return fmt.Sprintf("making a write durable takes %s, on the other disks %s", round(sync), round(peers))
 }
 
-// round keeps two digits of what people read.
+// round rounds to two significant digits.
 func round(d time.Duration) time.Duration {
 	for unit := time.Microsecond; ; unit *= 10 {
 		if d < 100*unit {

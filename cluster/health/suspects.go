@@ -2,8 +2,8 @@ package health
 
 import "time"
 
-// A suspicion lasts suspectFor, and then until the worker is heard of. It doubles with each relapse, up to
-// suspectForMost. A worker that was trusted for calmAfter begins anew.
+// A suspicion lasts suspectFor, and then until the worker reports again. It doubles with each relapse, up to
+// suspectForMost. A worker that was trusted for calmAfter starts again at suspectFor.
 const (
 	suspectFor     = 3 * time.Second
 	suspectForMost = time.Minute
@@ -20,10 +20,9 @@ type suspicion struct {
 	wait   time.Duration
 }
 
-// Suspect notes that a write to a worker failed, by the word of another worker; empty: of the master. It
-// returns for how long the worker is suspected, 0 if that is nothing new. What a suspect says of others is
-// not believed: where two workers cannot reach each other, each would make a suspect of the other, and
-// nobody would be left.
+// Suspect records a failed write to node, reported by the worker by ("" for the master). It returns the length of the
+// new suspicion, or 0 if there is no new one. Reports from suspects are ignored; otherwise two workers that cannot
+// reach each other would both be excluded.
 func (s *Suspects) Suspect(node, by, reason string, now time.Time) (wait time.Duration) {
 	if s.Reason(by) != "" {
 		return 0
@@ -46,14 +45,14 @@ func (s *Suspects) Suspect(node, by, reason string, now time.Time) (wait time.Du
 	return w.wait
 }
 
-// Heard ends a suspicion that has lasted long enough, because the worker was heard of.
+// Heard records a sign of life from a worker, and ends its suspicion if the wait is over.
 func (s *Suspects) Heard(node string, now time.Time) {
 	if w := s.workers[node]; w != nil && w.reason != "" && now.Sub(w.since) >= w.wait {
 		w.since, w.reason = now, ""
 	}
 }
 
-// Reason returns why a worker is suspected; empty: it is not.
+// Reason returns why a worker is suspected, or "".
 func (s *Suspects) Reason(node string) string {
 	if w := s.workers[node]; w != nil {
 		return w.reason

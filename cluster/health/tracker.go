@@ -29,7 +29,7 @@ var steps = [...]struct {
 	{messages.WorkerState_UNREACHABLE, messages.WorkerState_DECOMMISSIONED, DecommissionedAt},
 }
 
-// Transition is what the log should be told.
+// Transition is a change of a worker's state, to be logged.
 type Transition struct {
 	Node     string
 	From, To messages.WorkerState
@@ -48,8 +48,8 @@ type Tracker struct {
 
 type worker struct {
 	state messages.WorkerState
-	heard time.Time // of the newest heartbeat, or of the one that would explain the logged state
-	last  time.Time // of the newest heartbeat really heard; zero: none
+	heard time.Time // last heartbeat, real or inferred from the logged state
+	last  time.Time // last real heartbeat; zero if none
 	row   int       // heartbeats in a row
 }
 
@@ -58,7 +58,7 @@ func NewTracker(interval time.Duration, now time.Time) *Tracker {
 	return &Tracker{interval: interval, workers: make(map[string]*worker), ticked: now}
 }
 
-// resumeAt is the count from which a new master goes on.
+// resumeAt is the number of missed heartbeats that a new master assumes for each logged state.
 var resumeAt = map[messages.WorkerState]int{
 	messages.WorkerState_DEGRADED: DegradedAt, messages.WorkerState_UNREACHABLE: UnreachableAt, messages.WorkerState_DECOMMISSIONED: DecommissionedAt,
 }
@@ -100,9 +100,8 @@ func (t *Tracker) Missed(node string, now time.Time) int {
 	return max(0, int(now.Sub(w.heard)/t.interval))
 }
 
-// Shown is how many heartbeats people are told that a worker has missed. The next one is on
-// its way for a moment after it was due, and is not missed yet. What the log knows of a worker
-// that this master has not heard goes on counting: last is its newest logged transition.
+// Shown returns the number of missed heartbeats to display. A heartbeat less than half an interval late does not count.
+// If this master has had no heartbeat from the worker, the count continues from last, its newest logged transition.
 func (t *Tracker) Shown(node string, last *messages.WorkerTransition, now, clock time.Time) int {
 	w := t.workers[node]
 	if w == nil {
@@ -119,8 +118,7 @@ func (t *Tracker) Shown(node string, last *messages.WorkerTransition, now, clock
 	return missed
 }
 
-// Later moves the moment at which somebody was heard by the time for which this node could
-// not listen, at most to now.
+// Later advances heard by deaf, the time for which this node could not receive, but not beyond now.
 func Later(heard time.Time, deaf time.Duration, now time.Time) time.Time {
 	if heard = heard.Add(deaf); heard.After(now) {
 		return now
@@ -128,7 +126,7 @@ func Later(heard time.Time, deaf time.Duration, now time.Time) time.Time {
 	return heard
 }
 
-// LastHeard is when a heartbeat was heard by this master; zero: never.
+// LastHeard returns when this master last got a heartbeat from node, or the zero time.
 func (t *Tracker) LastHeard(node string) time.Time {
 	if w := t.workers[node]; w != nil {
 		return w.last
@@ -136,9 +134,9 @@ func (t *Tracker) LastHeard(node string) time.Time {
 	return time.Time{}
 }
 
-// Tick judges everybody, in order of node. Call it several times an interval, after
-// every heartbeat that has arrived was noted. When it was called late by more than
-// an interval this node stood still, not the others: that time does not count.
+// Tick returns the transitions that are due, ordered by node. Call it several times per interval, after recording all
+// received heartbeats. A gap of more than an interval between calls means that this node was paused, and does not count
+// against the workers.
 func (t *Tracker) Tick(now time.Time) []Transition {
 	if late := now.Sub(t.ticked); late > t.interval {
 		for _, w := range t.workers {
@@ -179,9 +177,8 @@ const MinBrakeWorkers = 5
 // Threshold is how many of n missing workers engage the brake.
 func (b *Brake) Threshold(n int) int { return max(2, int(b.Share*float64(n))+1) }
 
-// Judge looks at which workers are missing (degraded or worse, not left) and at
-// how many there are without those already decommissioned before this storm. It
-// engages and, when the workers are back, releases.
+// Judge engages the brake, or releases it when the workers are back. missing has the workers that are degraded or worse
+// and have not left. n counts all workers except those decommissioned before this storm.
 func (b *Brake) Judge(missing []string, n int, now time.Time) (engaged bool, reason string) {
 	if b.since == nil {
 		b.since = make(map[string]time.Time)
@@ -212,8 +209,7 @@ func (b *Brake) Judge(missing []string, n int, now time.Time) (engaged bool, rea
 	return b.Held, reason
 }
 
-// Seed tells since when a worker has been missing, where that is known from the log. A
-// moment in the future was dated by a wrong clock, and is taken for now.
+// Seed sets since when a worker has been missing, according to the log. A time in the future counts as now.
 func (b *Brake) Seed(node string, since, now time.Time) {
 	if since.After(now) {
 		since = now
@@ -226,7 +222,7 @@ func (b *Brake) Seed(node string, since, now time.Time) {
 	}
 }
 
-// Release is an operator's word: those that are missing now do not engage it again.
+// Release releases the brake at an operator's request. Workers that are already missing do not engage it again.
 func (b *Brake) Release(now time.Time) {
 	b.Held = false
 	for node := range b.since {

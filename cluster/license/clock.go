@@ -8,10 +8,8 @@ import (
 	"tiercel/messages"
 )
 
-// SeenAfter is the highest time of the log when a licence that was issued then is
-// installed now. One that was issued after all before it tells the time anew: whoever
-// signed it knew that the clock that was seen had been wrong. Any other cannot take back
-// what was seen.
+// SeenAfter returns the licence time after a licence is installed. A licence issued later than all earlier ones resets
+// that time, so that the issuer can correct a wrong clock. No other licence moves it back.
 func SeenAfter(old *messages.LicenseRow, issuedMs, nowMs int64) int64 {
 	if issuedMs > old.GetNewestIssuedUnixMs() {
 		return max(nowMs, issuedMs)
@@ -24,9 +22,8 @@ func Newer(old, facts *messages.LicenseRow) bool {
 	return old == nil || facts.GetIssuedUnixMs() > old.IssuedUnixMs
 }
 
-// Install lays the facts of a licence over the present row. changed is false for one that
-// is no newer when only a newer one was wanted; expired says that it has ended by the
-// highest time of the log: then nothing is installed.
+// Install returns the row after installing a licence. It installs nothing (changed is false) if IfNewer is set and the
+// licence is not newer, or if the licence has ended by the logged time (expired is true).
 func Install(old *messages.LicenseRow, set *messages.SetLicense, index uint64) (next *messages.LicenseRow, changed, expired bool) {
 	facts := set.GetLicense()
 	if set.GetIfNewer() && !Newer(old, facts) {
@@ -42,24 +39,22 @@ func Install(old *messages.LicenseRow, set *messages.SetLicense, index uint64) (
 	return next, true, false
 }
 
-// The log is told the time every NoteEvery, and at once when a licence ends. A time that is
-// later than that explains is a leap: the cluster was off, or its clocks were wrong. Only
-// after a day of ordinary time is a leap believed for good.
+// The master logs the time every NoteEvery, and at once when a licence ends. A larger step is a leap: the cluster was
+// off, or its clocks were wrong. A leap becomes final after a day.
 const (
 	leapSlackMs  = int64(10 * time.Minute / time.Millisecond)
 	leapTrustMs  = int64(24 * time.Hour / time.Millisecond)
-	wentBackMs   = int64(time.Minute / time.Millisecond) // less is the difference between two clocks
+	wentBackMs   = int64(time.Minute / time.Millisecond) // smaller steps back are clock skew
 	leapBeyondMs = int64(NoteEvery/time.Millisecond) + leapSlackMs
 )
 
-// leap reports whether the time goes further ahead than it does while the cluster runs.
+// leap reports whether time has advanced more than it can between two notes of a running cluster.
 func leap(old *messages.LicenseRow, nowMs int64) bool {
 	return nowMs-old.SeenUnixMs > leapBeyondMs || !old.Expired && nowMs-old.ExpiresUnixMs > leapSlackMs
 }
 
-// Note is the row after the log was told what time it is; nil: nothing changes. Time only
-// goes forward, except that a fresh leap is taken back, with the end of the licence that
-// came by it: a clock that was wrong for a while must not end anything for good.
+// Note returns the row after the time was logged, or nil if nothing changes. Time only goes forward, but a recent leap
+// can be undone, including an expiry that it caused. So a briefly wrong clock does not end a licence for good.
 func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 	if old == nil || nowMs == old.SeenUnixMs || nowMs < old.SeenUnixMs && !takesBack(old, nowMs) {
 		return nil
@@ -100,14 +95,14 @@ func takesBack(old *messages.LicenseRow, nowMs int64) bool {
 	return old.LeaptFromUnixMs != 0 && nowMs >= old.LeaptFromUnixMs && old.SeenUnixMs-nowMs >= wentBackMs
 }
 
-// TimeToNote returns the time that the log is told when the clocks say now. Clocks that are back before the start of a
-// fresh leap take back the whole leap and no more: the time before it may have come from a clock that was ahead, too.
+// TimeToNote returns the time to log: now, but no earlier than the start of a recent leap. Clocks that go further back
+// undo the whole leap and no more.
 func TimeToNote(row *messages.LicenseRow, now time.Time) time.Time {
 	return time.UnixMilli(max(now.UnixMilli(), row.GetLeaptFromUnixMs()))
 }
 
-// NoteDue reports whether the log should be told what time it is: the licence has ended,
-// it was not told for long, or what it was told was wrong.
+// NoteDue reports whether the time should be logged: the licence has ended, NoteEvery has passed, or a leap must be
+// undone.
 func NoteDue(row *messages.LicenseRow, now time.Time) bool {
 	if row == nil {
 		return false
@@ -117,7 +112,7 @@ func NoteDue(row *messages.LicenseRow, now time.Time) bool {
 		return takesBack(row, ms)
 	}
 	if row.Expired && row.LeaptFromUnixMs == 0 {
-		return false // nothing that time brings changes it
+		return false // the expiry is final
 	}
 	return !row.Expired && ms >= row.ExpiresUnixMs || ms-row.SeenUnixMs >= NoteEvery.Milliseconds()
 }

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// Clock is what a node believes the time to be.
+// Clock is the wall time of a node.
 type Clock struct {
 	Node string
 	Time time.Time
 }
 
-// Heard is the clock of a node that told its time a while ago.
+// Heard estimates a node's clock from the time it reported and the age of that report.
 func Heard(node string, told time.Time, ago time.Duration) Clock {
 	return Clock{Node: node, Time: told.Add(ago)}
 }
@@ -25,19 +25,18 @@ func AgreedTime(clocks []Clock, workers int) (common time.Time, agreed bool) {
 	return CommonTime(clocks), 2*len(clocks) > workers
 }
 
-// CommonTime is the time that at least half of the clocks have reached, so that neither one
-// clock that is ahead nor one that is behind decides; of two it is the earlier one. It wants
-// at least one clock, and sorts them.
+// CommonTime returns the lower median of the clocks, so that one wrong clock does not decide. It needs at least one
+// clock, and sorts the slice.
 func CommonTime(clocks []Clock) time.Time {
 	slices.SortFunc(clocks, func(a, b Clock) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) })
 	return clocks[(len(clocks)-1)/2].Time
 }
 
-// wrongBy is the difference from which on a clock is wrong. Less comes from heartbeats that were late.
+// wrongBy is the smallest difference that counts as a wrong clock. Late heartbeats cause smaller ones.
 const wrongBy = time.Minute
 
-// WrongClocks tells people which clocks differ from most others, and by how much. If most clocks do
-// not agree, it names them all. It sorts the clocks.
+// WrongClocks returns a warning for each clock that differs from the majority. If most clocks do not agree, it names
+// them all. It sorts the clocks.
 func WrongClocks(clocks []Clock) (warnings []string) {
 	if len(clocks) == 0 {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// WarnBefore is how long before its end a licence is warned of.
+// WarnBefore is how long before a licence expires the warnings start.
 const WarnBefore = 30 * 24 * time.Hour
 
 // The states of a licence.
@@ -20,8 +20,7 @@ const (
 	StateExpired = "expired"
 )
 
-// Describe is what a licence allows in a cluster with so many data workers, and what
-// people should know of it now.
+// Describe returns the features, limits and warnings of a licence, given the number of data workers.
 func Describe(row *messages.LicenseRow, workers int, now time.Time) *messages.LicenseInfo {
 	g := Of(row)
 	info := &messages.LicenseInfo{Level: string(g.level), State: StateNone, License: row, MaxWorkers: g.MaxWorkers(), Workers: uint64(workers)}
@@ -53,7 +52,7 @@ func DescribeIn(row *messages.LicenseRow, nodes []string, workers []*messages.Wo
 	return info
 }
 
-// CountWorkers are those that count against a licence: all that have not left.
+// CountWorkers counts the workers that have not left. These count against the licence.
 func CountWorkers(rows []*messages.WorkerRow) (n int) {
 	for _, w := range rows {
 		if w.State != messages.WorkerState_LEFT {
@@ -94,8 +93,7 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 	return out
 }
 
-// EndCostsCopies reports whether a licence has ended that had more copies for new files
-// than the cluster makes of them now, though it has workers for them.
+// EndCostsCopies reports whether new files get fewer copies because the licence has expired.
 func EndCostsCopies(row *messages.LicenseRow, workers int) bool {
 	if !row.GetExpired() || workers < 2 {
 		return false
@@ -104,7 +102,7 @@ func EndCostsCopies(row *messages.LicenseRow, workers int) bool {
 	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return before.Replicates(t) && !now.Replicates(t) })
 }
 
-// span is a duration for people.
+// span formats a duration for people.
 func span(d time.Duration) string {
 	switch {
 	case d >= 48*time.Hour:

@@ -1,9 +1,8 @@
-// Package license says what the licence of a cluster allows: the one table of levels
-// and features, and the rules over the facts that the log holds of an installed licence.
+// Package license decides what a cluster's licence allows. It has the table of levels and features, and the rules for
+// the licence row in the catalog.
 //
-// It owns no signature and no key: those are cluster/license/signed, which whoever
-// proposes a licence asks, and which the catalog cannot import. It refuses with
-// license_denied, naming the feature and the lowest level that has it.
+// Signatures and keys are in cluster/license/signed, which verifies a licence before it is proposed; the catalog cannot
+// import it. This package refuses with license_denied, naming the feature and the lowest level that has it.
 //
 // Invariants:
 //   - What is allowed depends on the log's row alone. A clock has a say only as a field

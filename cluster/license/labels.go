@@ -12,8 +12,8 @@ import (
 // maxNamed bounds how many names a sentence or a fact lists.
 const maxNamed = 5
 
-// DenyDC is why a worker of a datacenter may not join workers that are in others; nil: it
-// may. Who has no label is nowhere else.
+// DenyDC returns a denial if a worker in dc may not join workers in the datacenters others, else nil. An empty label
+// matches any datacenter.
 func (g Grant) DenyDC(dc string, others []string) *Denial {
 	d := g.Deny(CrossDC)
 	elsewhere := func(other string) bool { return other != "" && other != dc }
@@ -24,10 +24,9 @@ func (g Grant) DenyDC(dc string, others []string) *Denial {
 	return d
 }
 
-// Relabel lists, by their place, the workers that may now have the label they were last
-// started with (WorkerRow.dc_asked). Where datacenters are not licensed that is when all
-// workers that are there and have a label were started with the same one: then the cluster
-// is in one datacenter, whatever it was called before. One worker alone moves nowhere.
+// Relabel returns the indexes of the workers that may now take the datacenter label they were started with
+// (WorkerRow.dc_asked). Without a cross-datacenter licence, all labelled workers must ask for the same label. So a
+// datacenter can be renamed, but a single worker cannot move.
 func (g Grant) Relabel(rows []*messages.WorkerRow) (places []int) {
 	label := ""
 	for i, w := range rows {
@@ -45,8 +44,7 @@ func (g Grant) Relabel(rows []*messages.WorkerRow) (places []int) {
 	return places
 }
 
-// labelWarnings say which workers keep another label than they were started with, and
-// what to do.
+// labelWarnings returns warnings about workers whose requested datacenter label is not in effect.
 func (g Grant) labelWarnings(nodes []string, rows []*messages.WorkerRow) (out []string) {
 	var labels []string
 	for _, w := range rows {
@@ -72,14 +70,14 @@ func (g Grant) labelWarnings(nodes []string, rows []*messages.WorkerRow) (out []
 	return out
 }
 
-// distinct are the names that are not empty, each once, in order.
+// distinct returns the non-empty names, sorted and without duplicates.
 func distinct(names []string) []string {
 	out := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == "" })
 	slices.Sort(out)
 	return slices.Compact(out)
 }
 
-// named lists distinct names for people, not too many.
+// named formats up to maxNamed distinct names as a list.
 func named(names []string) string {
 	out := distinct(names)
 	switch more := len(out) - maxNamed; {

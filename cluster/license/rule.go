@@ -10,18 +10,16 @@ import (
 	"tiercel/messages"
 )
 
-// NoteEvery is how often the master tells the log what time it is while there is a
-// licence that can expire.
+// NoteEvery is how often the master logs the time while there is a licence that can expire.
 const NoteEvery = time.Hour
 
 // Grant is what a cluster may do by its licence.
 type Grant struct {
 	level Level
-	row   *messages.LicenseRow // that was installed last; nil: none
+	row   *messages.LicenseRow // last installed licence, or nil
 }
 
-// Of is what the log's row of a licence allows; nil: none was ever installed. One of a
-// level that this program does not know allows what everybody may.
+// Of returns the grant of a licence row. The level is Free if the row is nil, expired or of an unknown level.
 func Of(row *messages.LicenseRow) Grant {
 	g := Grant{level: Free, row: row}
 	if row != nil && !row.Expired && Level(row.Level).Known() {
@@ -59,7 +57,7 @@ func (g Grant) SingleCopyTiers() map[model.Tier]bool {
 	return out
 }
 
-// Copies is how many copies new content of a tier gets of those that are wanted.
+// Copies returns wanted, capped at 1 if the licence does not replicate the tier.
 func (g Grant) Copies(t model.Tier, wanted int) int {
 	if !g.Replicates(t) {
 		return min(wanted, 1)
@@ -67,8 +65,7 @@ func (g Grant) Copies(t model.Tier, wanted int) int {
 	return wanted
 }
 
-// Denial says that something is not licensed. Its facts go into the log, where a sentence
-// has no place.
+// Denial says that something is not licensed. The log stores its facts; Sentence turns them into a message.
 type Denial struct {
 	Feature Feature
 	Needs   Level // the lowest level that has it
@@ -99,7 +96,7 @@ func (g Grant) denial(f Feature, needs Level) *Denial {
 	return d
 }
 
-// Deny is why a feature may not be used; nil: it may.
+// Deny returns a denial if a feature is not licensed, else nil.
 func (g Grant) Deny(f Feature) *Denial {
 	if g.Has(f) {
 		return nil
@@ -107,8 +104,8 @@ func (g Grant) Deny(f Feature) *Denial {
 	return g.denial(f, lowestWith(f, func(cell) bool { return true }))
 }
 
-// DenyTier is why a tier may not be asked for by name; nil: it may. What has one copy
-// by its nature asks for nothing that a level could lack.
+// DenyTier returns a denial if a client may not request a tier explicitly, else nil. Tier 3 has one copy and is always
+// allowed.
 func (g Grant) DenyTier(t model.Tier) *Denial {
 	if t == model.TierRebuildable {
 		return nil
@@ -116,7 +113,7 @@ func (g Grant) DenyTier(t model.Tier) *Denial {
 	return g.DenyCopies(t)
 }
 
-// DenyCopies is why a tier may not be given more than one copy; nil: it may.
+// DenyCopies returns a denial if a tier is limited to one copy, else nil.
 func (g Grant) DenyCopies(t model.Tier) *Denial {
 	switch {
 	case g.Replicates(t):
@@ -127,8 +124,8 @@ func (g Grant) DenyCopies(t model.Tier) *Denial {
 	return g.denial(Tiered, lowestWith(Tiered, func(c cell) bool { return strings.Contains(c.tiers, strconv.Itoa(int(t))) }))
 }
 
-// DenyWorker is why one more data worker may not register beside so many; nil: it may.
-// Of those that are there nobody asks.
+// DenyWorker returns a denial if no further data worker may register, else nil. Registered workers are never checked
+// again.
 func (g Grant) DenyWorker(present int) *Denial {
 	most := g.MaxWorkers()
 	if most == 0 || uint64(present) < most {
@@ -146,8 +143,7 @@ func (g Grant) DenyWorker(present int) *Denial {
 	return d
 }
 
-// ForSetting names the setting that asked for it, true or false, to those who change many
-// together.
+// ForSetting records which boolean setting was denied, since one request can change several.
 func (d *Denial) ForSetting(key string) *Denial {
 	if d != nil {
 		d.facts[factSetting] = key
@@ -158,8 +154,7 @@ func (d *Denial) ForSetting(key string) *Denial {
 // Facts are the details of the error.
 func (d *Denial) Facts() map[string]string { return d.facts }
 
-// Allows reports whether what another licence was denied, by the facts of the denial, is
-// part of this one.
+// Allows reports whether this grant would lift an earlier denial, given by its facts.
 func (g Grant) Allows(facts map[string]string) bool {
 	if facts[factLimit] != "" {
 		present, err := strconv.Atoi(facts[factPresent])
@@ -180,7 +175,7 @@ func (d *Denial) Err(op string) error {
 	return err
 }
 
-// Sentence says the facts of a denial to a person, with what to do.
+// Sentence turns the facts of a denial into a message that says what to do.
 func Sentence(facts map[string]string) string {
 	why := "there is no licence"
 	switch id := facts[factLicense]; {

@@ -8,10 +8,10 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Level is what a licence was sold as.
+// Level is the edition of a licence.
 type Level string
 
-// The levels, each with all that those before it have. A cluster without a licence is free.
+// The levels. Each includes the ones before it. A cluster without a licence is free.
 const (
 	Free         Level = "free"
 	Standard     Level = "standard"
@@ -87,7 +87,7 @@ func Features() []Feature {
 	return out
 }
 
-// Title is a feature for people.
+// Title returns the display name of a feature.
 func (f Feature) Title() string { return f.row().title }
 
 func (f Feature) row() row {
@@ -96,10 +96,10 @@ func (f Feature) row() row {
 			return r
 		}
 	}
-	return row{feature: f, title: string(f)} // nobody has it
+	return row{feature: f, title: string(f)} // no level has it
 }
 
-// at is what a level has of a feature; an unknown level has nothing.
+// at returns the table cell of a level and a feature. An unknown level has no features.
 func at(l Level, f Feature) cell {
 	if i := l.index(); i >= 0 {
 		return f.row().cells[i]
@@ -117,7 +117,7 @@ func lowestWith(f Feature, has func(cell) bool) Level {
 	return ""
 }
 
-// Markdown is the table as the documentation has it.
+// Markdown renders the table for the documentation.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString("| feature |")

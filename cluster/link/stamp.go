@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// maxSeen bounds LinkStamp.seen. A change that has dropped out of it is kept as a conflict, although it is none.
+	// maxSeen bounds LinkStamp.seen. A change that has dropped out of it is kept as a conflict, even if it is not one.
 	maxSeen = 8
 	// maxCount keeps the counters that a peer sends far from overflowing.
 	maxCount = 1 << 62
@@ -124,7 +124,7 @@ func Attributes(tenant string, in *messages.LinkEntry) *messages.FileAttributes 
 	}
 }
 
-// Portable returns an entry without what only its own cluster can use, such as the extents of its file.
+// Portable returns an entry without the fields that only its own cluster can use, such as the extents of its file.
 func Portable(e *messages.LinkEntry) *messages.LinkEntry {
 	out := &messages.LinkEntry{Path: e.Path, Stamp: e.Stamp, Lost: e.Lost, Pending: e.Pending}
 	if row := e.Row; row != nil {

@@ -12,8 +12,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Takeover is what a node remembers of a manual take-over (docs/design.md "Voters"):
-// entries up to At count as if Self had been the only voter. Zero: there was none.
+// Takeover records a manual take-over (docs/design.md "Voters"): entries up to At count as if Self had been the only
+// voter. Zero: there was none.
 type Takeover struct{ At, Self uint64 }
 
 // Start is the set that a fold begins with: that of the snapshot, unless a
@@ -42,8 +42,8 @@ func Fold(conf *raftpb.ConfState, index uint64, kind raftpb.EntryType, data []by
 	return next, nil
 }
 
-// Decode reads a configuration change of either version. A transition that is none ends
-// Raft, so it is an error here.
+// Decode reads a configuration change of either version. An unknown transition would make Raft panic, so it is an
+// error.
 func Decode(kind raftpb.EntryType, data []byte) (*raftpb.ConfChangeV2, error) {
 	if kind == raftpb.EntryType_EntryConfChange {
 		var c raftpb.ConfChange
@@ -95,8 +95,7 @@ func Voter(conf *raftpb.ConfState, id uint64) bool {
 	return slices.Contains(conf.Voters, id) || slices.Contains(conf.VotersOutgoing, id)
 }
 
-// Quorum reports whether those for which alive is true are a majority of the
-// voters, of both halves of a joint set.
+// Quorum reports whether the nodes for which alive is true are a majority of the voters, of both halves of a joint set.
 func Quorum(conf *raftpb.ConfState, alive func(id uint64) bool) bool {
 	return majority(conf.Voters, alive) && (len(conf.VotersOutgoing) == 0 || majority(conf.VotersOutgoing, alive))
 }
@@ -111,9 +110,8 @@ func majority(ids []uint64, alive func(uint64) bool) bool {
 	return n > len(ids)/2
 }
 
-// Change is the configuration change from conf to the voters and learners wanted;
-// nil when there is nothing to do. More than one step goes through a joint set
-// that is left by itself.
+// Change returns the change from conf to the wanted voters and learners, or nil if they are equal. Several steps use a
+// joint configuration, which Raft leaves automatically.
 func Change(conf *raftpb.ConfState, voters, learners []uint64) *raftpb.ConfChangeV2 {
 	c := &raftpb.ConfChangeV2{}
 	add := func(kind raftpb.ConfChangeType, id uint64) {

@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// betweenMembers are the kinds of messages that members of a log send each other. Others
-// are a member's talk with itself, or would let a peer propose or steer.
+// betweenMembers are the kinds of messages that members of a log send each other. Other kinds are local, or would let a
+// peer propose entries or control this node.
 var betweenMembers = map[raftpb.MessageType]bool{
 	raftpb.MessageType_MsgApp: true, raftpb.MessageType_MsgAppResp: true, raftpb.MessageType_MsgSnap: true,
 	raftpb.MessageType_MsgVote: true, raftpb.MessageType_MsgVoteResp: true, raftpb.MessageType_MsgPreVote: true, raftpb.MessageType_MsgPreVoteResp: true,
@@ -18,13 +18,12 @@ var betweenMembers = map[raftpb.MessageType]bool{
 	raftpb.MessageType_MsgTimeoutNow: true, raftpb.MessageType_MsgReadIndex: true, raftpb.MessageType_MsgReadIndexResp: true,
 }
 
-// No log comes near these. Raft counts on from the index of a snapshot and from the term of
-// a message, would come out at 0, and break on it: of the term at every election to come.
+// Limits far above any real index or term. Larger values from a peer could overflow and crash Raft; a bad term would do
+// so at every later election.
 const maxIndex, MaxTerm = 1 << 62, 1 << 62
 
-// Refusal says why self, whose log ends at last, must not hand a message of another
-// member to Raft; empty: it may. Raft trusts its peers: some of what it would believe
-// ends the process, and some would make it count as written what is not.
+// Refusal returns why a peer's message must not be passed to Raft, or "". last is the last index of the local log. Raft
+// trusts its peers, so a bad message could crash the process or make unwritten entries count as written.
 func Refusal(m *raftpb.Message, self, last uint64) string {
 	switch from := m.GetFrom(); {
 	case from == 0 || from == self || raft.IsLocalMsgTarget(from):
@@ -36,7 +35,7 @@ func Refusal(m *raftpb.Message, self, last uint64) string {
 	case m.GetTerm() > MaxTerm:
 		return fmt.Sprintf("its term is %d, which no election can have reached", m.GetTerm())
 	case m.GetTerm() != 0 && m.GetType() == raftpb.MessageType_MsgReadIndex:
-		return "it has a term, and Raft passes such a question on only without" // it would end itself
+		return "it has a term, and Raft passes such a question on only without" // Raft would panic
 	}
 	switch m.GetType() {
 	case raftpb.MessageType_MsgHeartbeat:
@@ -51,8 +50,7 @@ func Refusal(m *raftpb.Message, self, last uint64) string {
 	return ""
 }
 
-// refuseEntries wants entries that follow each other, in terms that do not fall and that
-// the sender can know.
+// refuseEntries requires consecutive indexes, and terms that neither fall nor exceed the message's term.
 func refuseEntries(m *raftpb.Message) string {
 	index, term := m.GetIndex(), m.GetLogTerm()
 	for _, e := range m.GetEntries() {
@@ -68,8 +66,7 @@ func refuseEntries(m *raftpb.Message) string {
 	return ""
 }
 
-// refuseSnapshot wants one that ends where a log can, with voters that changes of voters
-// can have led to.
+// refuseSnapshot requires a plausible index and a valid set of voters.
 func refuseSnapshot(meta *raftpb.SnapshotMetadata) string {
 	conf := meta.GetConfState()
 	switch {

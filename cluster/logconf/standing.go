@@ -6,27 +6,24 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// End is where the log of one stopped node ends, and who its members are there.
+// End is the last position and configuration in the log of a stopped node.
 type End struct {
 	Self       uint64 // the Raft id of the node
 	Term, Last uint64 // of the newest entry
 	Conf       *raftpb.ConfState
 }
 
-// Standing is how a cluster stands of which some logs are intact.
+// Standing summarizes the intact logs of a stopped cluster.
 type Standing struct {
-	// Furthest is the place in the list of the log that knows most: a start elects
-	// nobody who knows less, and a take-over goes on from it.
+	// Furthest is the index of the most up-to-date log. A takeover continues from it.
 	Furthest int
-	// Voting counts the nodes of the list that vote; Voters are all that there are.
+	// Voting counts the voters among the given logs, and Voters all voters.
 	Voting, Voters int
-	// Majority says that those of the list are enough to go on as they are: nothing
-	// that was committed is missing in all of them.
+	// Majority is true if the given logs form a quorum. Then they hold every committed entry.
 	Majority bool
 }
 
-// Stand judges by the log that goes furthest, in Raft's order: term before index. ends
-// is not empty.
+// Stand takes the voters from the most up-to-date log (by term, then index). ends must not be empty.
 func Stand(ends []End) Standing {
 	s := Standing{}
 	for i, e := range ends {

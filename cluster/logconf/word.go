@@ -12,14 +12,14 @@ func (p Position) Before(q Position) bool {
 
 // Own is the log of this member, as far as it is durable.
 type Own struct {
-	Term      uint64 // newest term that it has heard of
+	Term      uint64 // newest term that it has seen
 	Last      uint64 // index of its newest entry
 	Committed Position
 	// TermAt returns the term of an entry; 0 if it is not known any more.
 	TermAt func(index uint64) uint64
 }
 
-// Word is what another member knows about the log. It comes with every message.
+// Word is a peer's view of the log. It comes with every message.
 type Word struct {
 	Term      uint64   // of the sender
 	Committed Position // newest entry that it knows to be committed
@@ -29,9 +29,9 @@ type Word struct {
 	Remembered uint64
 }
 
-// Forgotten returns why this member must have lost a part of its log, or "". A member keeps a
-// committed entry for ever, and what it has confirmed to a leader for as long as it knows no later
-// term. So a shorter log, or an older term, means that its disk has an older state than it once had.
+// Forgotten returns why this member must have lost a part of its log, or "". A member keeps a committed entry for ever,
+// and an entry that it has confirmed to a leader for as long as it knows no later term. So a shorter log, or an older
+// term, means that its disk has an older state than it once had.
 func Forgotten(own Own, w Word) string {
 	switch {
 	case own.Last < w.Remembered:
@@ -53,7 +53,7 @@ func Contradicts(own Own, prev Position, terms []uint64) uint64 {
 	for at, i := prev, 0; at.Index <= own.Committed.Index; i++ {
 		term := own.TermAt(at.Index)
 		if at.Index > 0 && term != 0 && term != at.Term || term == 0 && at.Term > own.Committed.Term {
-			return at.Index // of what is not known any more, all is of the newest committed term or before
+			return at.Index // compacted entries are no newer than the committed term
 		}
 		if i == len(terms) {
 			break

@@ -16,7 +16,7 @@ const RoleLink Role = "link"
 // Roles lists the roles of clients. Each includes the ones before it.
 var Roles = [...]Role{RoleReadOnly, RoleReadWrite, RoleAdmin}
 
-// rank orders roles; 0 is for what is none.
+// rank orders roles. It returns 0 for a role that is not in Roles.
 func (r Role) rank() int {
 	for i, known := range Roles {
 		if r == known {
@@ -29,7 +29,7 @@ func (r Role) rank() int {
 // Valid reports whether r is one of Roles, or RoleLink.
 func (r Role) Valid() bool { return r.rank() > 0 || r == RoleLink }
 
-// Includes reports whether r may do what needed may. What is no role may do nothing.
+// Includes reports whether r has all rights of needed. An invalid role has none.
 func (r Role) Includes(needed Role) bool {
 	if needed == RoleLink {
 		return r == RoleLink || r == RoleAdmin
@@ -37,26 +37,25 @@ func (r Role) Includes(needed Role) bool {
 	return needed.Valid() && r.rank() >= needed.rank()
 }
 
-// Principal is who sends a request: a token's name, role and reach.
+// Principal identifies the sender of a request: a token's name, role and scope.
 type Principal struct {
 	Name   string
 	Role   Role
 	Tenant string // empty: bound to the cluster
 }
 
-// TokenPrefix begins every token, so that people, and what writes logs, see what it is.
+// TokenPrefix begins every token, so that people and loggers can recognize one.
 const TokenPrefix = "tiercel_"
 
-// Anybody is who sends a request to a node without authentication.
+// Anybody is the principal of all requests to a node without authentication.
 var Anybody = Principal{Name: "anybody", Role: RoleAdmin}
 
 // Cluster reports whether p is bound to the cluster, not to one tenant.
 func (p *Principal) Cluster() bool { return p.Tenant == "" }
 
-// TenantFor returns the tenant that a request of p is about; named is what its header
-// says, empty for nothing. The token decides: one bound to a tenant reaches that one, one
-// bound to the cluster the default tenant, and any other as an admin. Everything else is
-// not_found, as if there were no such tenant, so that nobody can tell which there are.
+// TenantFor returns the tenant of a request by p. named is the X-Tenant-ID header, or "". A tenant's token reaches only
+// that tenant. A cluster token reaches the default tenant, or any tenant if it is an admin. Other tenants are
+// not_found, so that callers cannot discover which exist.
 func (p *Principal) TenantFor(named string) (string, error) {
 	own := p.Tenant
 	if own == "" {

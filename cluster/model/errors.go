@@ -78,13 +78,12 @@ func (e *Error) Unwrap() error { return e.Err }
 const (
 	DetailReason = "reason"
 	ReasonBehind = "behind"
-	// ReasonAbsent is that of a copy that cannot be made whole: nothing of it is here, and
-	// nobody else could give it.
+	// ReasonAbsent means that a copy cannot be repaired: it is missing here, and no other worker could supply it.
 	ReasonAbsent = "absent"
 )
 
-// DetailConsistency of an error is ConsistencyUnchecked when it rests on what one node
-// knew last, because no quorum could be asked.
+// DetailConsistency of an error is ConsistencyUnchecked when the error is based on one node's possibly stale catalog,
+// because no quorum was reachable.
 const (
 	DetailConsistency    = "consistency"
 	ConsistencyUnchecked = "unchecked"

@@ -18,7 +18,7 @@ const (
 	MaxListLimit           = 1000
 	MaxExtentBytes         = 8 << 20 // a larger body is cut, docs/design.md "Volumes"
 	MaxCommandBytes        = 512 << 10
-	MaxComposeParts        = 10_000 // files that one command makes a file of
+	MaxComposeParts        = 10_000 // parts that one command joins into a file
 )
 
 // Paths of S3 objects may be longer than MaxPathBytes, which limits the paths that the HTTP API gives to files.
@@ -31,26 +31,26 @@ const (
 	LongPathsSince = 3
 )
 
-// MetaHidden begins the names in the metadata of a file that no client gives and no answer of the HTTP API shows: what
-// other protocols keep with it. No header can have such a name.
+// MetaHidden is the prefix of metadata names that other protocols use internally. The HTTP API does not show them, and
+// no header can have such a name.
 const MetaHidden = "/"
 
-// Limits of batches (docs/api.md "POST /batch"). What exceeds them comes in several requests.
+// Limits of batches (docs/api.md "POST /batch"). Larger batches must be split.
 const (
-	MaxBatchGroupItems = 1024   // that travel together, and share a group commit
+	MaxBatchGroupItems = 1024   // items that share a group commit
 	MaxBatchReadPaths  = 10_000 // of one POST /batch/read
 )
 
 // DefaultTenant is the tenant of a request that names none.
 const DefaultTenant = "default"
 
-// SystemTenant owns what the cluster keeps for itself: catalog checkpoints and the
-// commit journal. CheckTenant refuses it, so no client can name it.
+// SystemTenant owns the cluster's own files: catalog checkpoints and the commit journal. CheckTenant refuses it, so no
+// client can name it.
 const SystemTenant = "_tiercel"
 
-// CheckPath refuses what is not a canonical absolute file path: UTF-8, up to
-// MaxPathBytes, begins with "/", no empty, "." or ".." segment (so no trailing
-// slash), no control characters. The path is already percent-decoded, once.
+// CheckPath returns an error unless path is a canonical absolute file path: UTF-8, up to MaxPathBytes, begins with "/",
+// no empty, "." or ".." segment (so no trailing slash), no control characters. The path is already percent-decoded,
+// once.
 func CheckPath(path string) error { return checkPath(path, MaxPathBytes) }
 
 // CheckStoredPath is CheckPath for a file that S3 may have stored: it allows MaxStoredPathBytes.
@@ -67,23 +67,22 @@ func checkPath(path string, most int) error {
 	return checkSegments(op, path[1:], path)
 }
 
-// JoinPath puts a path of a batch behind the prefix of its request and checks the whole.
-// The prefix is a directory, with or without a slash at its end ("" and "/" are the root);
-// the path may begin with a slash, which is then the same place: no path leads out of
+// JoinPath appends the path of a batch item to the request's prefix and checks the result. The prefix is a directory,
+// with or without a slash at its end ("" and "/" are the root). A leading slash in path is ignored, so no path escapes
 // the prefix.
 func JoinPath(prefix, path string) (string, error) {
 	if path == "" || path == "/" {
 		return "", Errorf(CodeInvalidArgument, "check path", "the path is empty")
 	}
-	if len(path) > MaxPathBytes { // said of what was sent, not of what would come of it
+	if len(path) > MaxPathBytes { // report the length that the client sent
 		return "", Errorf(CodeInvalidArgument, "check path", "the path has %d bytes; at most %d are allowed", len(path), MaxPathBytes)
 	}
 	joined := strings.TrimSuffix(prefix, "/") + "/" + strings.TrimPrefix(path, "/")
 	return joined, CheckPath(joined)
 }
 
-// CheckPrefix refuses what no path could begin with. An empty prefix is all
-// files; a prefix may end inside a segment or with a slash.
+// CheckPrefix returns an error if no valid path can begin with prefix. An empty prefix is all files; a prefix may end
+// inside a segment or with a slash.
 func CheckPrefix(prefix string) error { return checkPrefix(prefix, MaxPathBytes) }
 
 // CheckStoredPrefix is CheckPrefix for a listing: it allows MaxStoredPathBytes.
@@ -130,7 +129,7 @@ func checkSegments(op, body, whole string) error {
 	return nil
 }
 
-// CheckTenant refuses what is not [a-z0-9][a-z0-9_-]{0,62}.
+// CheckTenant returns an error unless tenant matches [a-z0-9][a-z0-9_-]{0,62}.
 func CheckTenant(tenant string) error {
 	ok := len(tenant) >= 1 && len(tenant) <= MaxTenantBytes
 	for i := 0; ok && i < len(tenant); i++ {

@@ -38,12 +38,11 @@ type PutRequest struct {
 // RetierRequest asks for one path or all files under a prefix in another tier.
 type RetierRequest struct {
 	Tenant, Path, Prefix string
-	After                string // with Prefix: only behind this path
+	After                string // with Prefix: only after this path
 	Tier                 Tier
 }
 
-// RetierResult counts what a retier did. Next is the path to go on behind when
-// the request ended before the prefix was done.
+// RetierResult counts what a retier did. If the request ended early, Next is the After for the next request.
 type RetierResult struct {
 	Moved, Unchanged int
 	Bytes            int64

@@ -5,19 +5,17 @@ import (
 	"time"
 )
 
-// Bucket is a token bucket of bytes. The zero value has no limit. It belongs to one
-// owner at a time.
+// Bucket is a token bucket of bytes. The zero value has no limit. It is not safe for concurrent use.
 //
-// Take grants in the order of the calls, each after all before it, so several takers
-// that take piece by piece get equal shares. A bucket in debt grants later, not less.
+// Take grants in call order, so callers that take piece by piece get equal shares. A bucket in debt delays a grant and
+// never shrinks it.
 type Bucket struct {
 	rate  uint64    // bytes per second; 0: no limit
-	bytes float64   // to be had at once; negative: owed to those who wait already
-	at    time.Time // when bytes was right
+	bytes float64   // available now; negative while callers are waiting
+	at    time.Time // when bytes was last updated
 }
 
-// SetRate changes the limit from now on. Those who were told how long to wait keep
-// to that; what they were granted is paid for at the new rate.
+// SetRate changes the limit from now on. Waits that Take has returned stay valid; their debt is paid at the new rate.
 func (b *Bucket) SetRate(now time.Time, rate uint64) {
 	if rate == b.rate {
 		return
@@ -47,7 +45,7 @@ func (b *Bucket) Take(now time.Time, bytes uint64) (wait time.Duration) {
 	return time.Duration(math.Ceil(seconds * float64(time.Second)))
 }
 
-// Return gives back what was taken and not moved.
+// Return gives back bytes that were taken but not used.
 func (b *Bucket) Return(now time.Time, bytes uint64) {
 	if b.rate != 0 {
 		b.fill(now)
@@ -55,7 +53,7 @@ func (b *Bucket) Return(now time.Time, bytes uint64) {
 	}
 }
 
-// fill adds what has come since. A clock that went back adds nothing.
+// fill adds the bytes earned since the last update. A clock that went back adds nothing.
 func (b *Bucket) fill(now time.Time) {
 	if passed := now.Sub(b.at); !b.at.IsZero() && passed > 0 {
 		b.bytes = min(b.bytes+passed.Seconds()*float64(b.rate), b.burst())
@@ -65,5 +63,5 @@ func (b *Bucket) fill(now time.Time) {
 	}
 }
 
-// burst is what an idle bucket saves up: a piece, but never more than a second's worth.
+// burst returns the capacity of the bucket: a piece, but never more than a second's worth.
 func (b *Bucket) burst() float64 { return float64(min(Piece(b.rate), b.rate)) }

@@ -4,8 +4,7 @@
 //
 // It has no clock, timer or queue: the caller passes the time in, and does the waiting.
 //
-// Invariant: what is granted within any time T is at most rate×T plus the larger of
-// the burst and one taking.
+// Invariant: the bytes granted within any time T are at most rate×T plus the larger of the burst and one Take.
 //
 // Read first: bucket.go.
 package pace

@@ -6,9 +6,8 @@ const (
 	MaxPieceBytes = 4 << 20
 )
 
-// Piece is how many bytes are moved at once: a quarter of a second's worth, within
-// bounds, so that a small limit gives a smooth flow. Limits of 0 do not count; with
-// several the smallest does.
+// Piece returns how many bytes to move at once: a quarter of a second at the lowest non-zero rate, within bounds. This
+// keeps slow transfers smooth.
 func Piece(rates ...uint64) uint64 {
 	piece := uint64(MaxPieceBytes)
 	for _, rate := range rates {
@@ -23,8 +22,8 @@ func Piece(rates ...uint64) uint64 {
 // every repair ends.
 const minShare = 0.1
 
-// Share is what background work gets of a rate while users keep the disk busy for a
-// share load of the time, 0..1. No limit stays none.
+// Share returns the part of rate left for background work when users keep the disk busy for load (0..1) of the time. A
+// rate of 0 (unlimited) stays 0.
 func Share(rate uint64, load float64) uint64 {
 	if rate == 0 {
 		return 0

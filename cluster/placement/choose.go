@@ -13,13 +13,11 @@ type Open struct {
 	Reserve     bool  // it takes writes only while the others cannot
 }
 
-// Choose returns the index in open of the volume for the next write: of those that
-// are not in reserve the one with the fewest outstanding bytes, so that a slow volume is given less; of equals the emptiest,
-// so that writes that come one after the other are spread; then the lowest id. Volumes in
-// avoid are left out; ok is false when there is no other.
+// Choose returns the index in open of the volume for the next write. Reserve volumes come last. It prefers the fewest
+// outstanding bytes, so that a slow volume gets less; then the emptiest volume, which spreads sequential writes; then
+// the lowest id. Volumes in avoid are left out; ok is false when there is no other.
 //
-// One caller grants all writes and counts each at once, so the least loaded volume is not
-// the same one for a crowd of writers.
+// One caller grants all writes and counts each at once, so concurrent writers do not all pick the same volume.
 func Choose(open []Open, avoid []uint64) (index int, ok bool) {
 	index = -1
 	for i := range open {

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// Decision is the choice in words, for the volume's row: the chosen workers with
-// their terms, and how many were eligible.
+// Decision describes a choice for the volume's row: the chosen workers with their terms, and how many were eligible.
 func Decision(judged []Judgement, copies int) string {
 	var b strings.Builder
 	eligible := 0

@@ -1,7 +1,6 @@
-// Package placement chooses where bytes go (docs/design.md "Placement"). A score
-// places a volume; this package holds the other half, the choice of one of the
-// open volumes for one write.
+// Package placement chooses where bytes go (docs/design.md "Placement"). Pick chooses the workers of a volume by score,
+// and Choose selects the open volume for a write.
 //
-// It keeps nothing and draws nothing: the caller brings the state, and the same input
-// gives the same choice. Imports cluster/model, cluster/license (which placements are licensed) and messages.
+// It has no state and no randomness: the same input gives the same choice. Imports cluster/model, cluster/license
+// (which placements are licensed) and messages.
 package placement

@@ -10,20 +10,17 @@ const (
 	GatherFor = 50 * time.Millisecond
 )
 
-// Gather returns the index in open of volume, on which small writes gather now; ok is false
-// when it should not take another of so many bytes, and Choose must find one. Small writes
-// gather because whatever waits for a volume shares one fsync: with 64 writers of 4 KiB on
-// one disk one busy volume does more than two half-busy ones, while large bodies gain by
-// going apart. When nothing is outstanding there is no fsync to share.
+// Gather returns the index in open of volume, the current target of small writes. ok is false if the write would exceed
+// GatherBytes or there is no pending fsync to share; the caller then uses Choose. Small writes to one volume share an
+// fsync, so one busy volume is faster than two half-busy ones. Large writes are faster when spread.
 func Gather(open []Open, volume uint64, bytes int64, avoid []uint64) (index int, ok bool) {
 	i, ok := Together(open, volume, avoid)
 	return i, ok && open[i].Outstanding > 0 && open[i].Outstanding+bytes <= GatherBytes
 }
 
-// Together returns the volume that an earlier item of the same batch was given, so
-// that one group commit makes both durable; ok is false when there is none (0) or it
-// takes no more. It cannot herd for long: a batch is bounded, and the next begins with
-// Gather or Choose again.
+// Together returns the volume that an earlier item of the same batch was given, so that one group commit makes both
+// durable; ok is false when there is none (0) or it takes no more. This cannot overload a volume: a batch is bounded,
+// and the next begins with Gather or Choose again.
 func Together(open []Open, volume uint64, avoid []uint64) (index int, ok bool) {
 	for i := range open {
 		if volume != 0 && open[i].Volume == volume && eligible(&open[i], avoid) {

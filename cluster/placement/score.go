@@ -16,23 +16,22 @@ import (
 type Worker struct {
 	Node    string
 	State   messages.WorkerState
-	Suspect string // why it gets nothing new for now; empty: nothing is held against it
-	Slow    string // why its disk counts as slow: it gets a copy only where there is no other place; empty: it is not
-	Failing string // what its disk failed with; empty: it did not
-	// Watermark says that too much of the disk is used for new volumes; empty: it is not.
+	Suspect string // why it gets no new data for now, or ""
+	Slow    string // why its disk is slow, or ""; a slow disk is the last resort
+	Failing string // the error of its disk, or ""
+	// Watermark explains that the disk is too full for new volumes; otherwise it is empty.
 	Watermark string
-	// ReadOnlyShare is the configured used share from which on it takes nothing; 0: none.
+	// ReadOnlyShare is the configured used share at which it stops taking writes; 0: none.
 	ReadOnlyShare float64
 	Reached       bool // it answered the newest round of reports
 	// Draining: it is being emptied on request.
 	Draining bool
-	// Writable is what new content may take, above the reserve, in bytes; Known is
-	// false while it has not reported its disk.
+	// Writable is the space for new content above the reserve, in bytes; Known is false while it has not reported its
+	// disk.
 	Known       bool
 	Writable    uint64
 	Free, Total uint64 // bytes of the disk
-	// Low: too little is writable for another volume, and those that are open had better
-	// go on elsewhere.
+	// Low means that there is no room for another volume, and open volumes should move.
 	Low        bool
 	DiskType   string // nvme, ssd, hdd; empty: not known
 	DC         string // labels; empty: none
@@ -41,8 +40,7 @@ type Worker struct {
 	IOLoad     float64 // 0..1; negative: not known
 	Latency    time.Duration
 	HasLatency bool
-	// Open is how many volumes it is a member of that take writes: what it is given
-	// now shows in no report yet.
+	// Open counts its open volumes. It stands in for load that no report shows yet.
 	Open int
 }
 
@@ -52,7 +50,7 @@ type Weights struct{ Free, Disk, Load, Latency float64 }
 // DefaultWeights are those of docs/design.md "Placement".
 func DefaultWeights() Weights { return Weights{Free: 0.40, Disk: 0.30, Load: 0.20, Latency: 0.10} }
 
-// Check refuses weights that are no shares of one whole.
+// Check returns an error unless each weight is in 0..1 and they sum to 1.
 func (w Weights) Check() error {
 	sum := 0.0
 	for _, share := range [...]float64{w.Free, w.Disk, w.Load, w.Latency} {
@@ -70,7 +68,7 @@ func (w Weights) Check() error {
 // Terms are the parts of a score, each 0..1, before they are weighted.
 type Terms struct{ Free, Disk, Load, Latency float64 }
 
-// Judgement is what becomes of one worker in one choice.
+// Judgement is the result of one choice for one worker.
 type Judgement struct {
 	Node    string
 	Terms   Terms
@@ -84,7 +82,7 @@ type Judgement struct {
 // Refusal names the filter that kept a worker out.
 type Refusal string
 
-// The filters, in the order in which they are asked.
+// The filters, in the order in which they are applied.
 const (
 	NotHealthy     Refusal = "not_healthy"
 	Drained        Refusal = "draining"
@@ -99,9 +97,9 @@ const (
 )
 
 const (
-	// SimilarScore is the most by which scores differ that count as equal: then the worker
-	// with the fewest open volumes is chosen. It lies between the differences inside a class
-	// of disks and those between classes, so an SSD is still preferred to a hard disk.
+	// SimilarScore is the largest score difference that counts as a tie. In a tie, the worker with the fewest open
+	// volumes is chosen. It lies between the differences inside a class of disks and those between classes, so an SSD
+	// is still preferred to a hard disk.
 	SimilarScore = 0.05
 	// unknown stands for a term that was never measured.
 	unknown = 0.5
@@ -109,9 +107,8 @@ const (
 	farAway = 20 * time.Millisecond
 )
 
-// diskMatch is how well a type of disk suits a tier: SSD first for what is worth
-// something, HDD first for what can be rebuilt (docs/design.md "Tiers"), unless the tier's row
-// has a preference of its own.
+// diskMatch is how well a type of disk suits a tier: SSD first for tiers 1 and 2, HDD first for tier 3 (docs/design.md
+// "Tiers"), unless the tier's row has a preference of its own.
 func diskMatch(t model.Tier, preference, diskType string) float64 {
 	type match struct{ nvme, ssd, hdd float64 }
 	m := match{1, 0.9, 0}
@@ -166,7 +163,7 @@ func Lasting(t model.Tier, preference string, w *Worker, by Weights) float64 {
 	return by.Free*terms.Free + by.Disk*terms.Disk
 }
 
-// refuse asks the filters that do not depend on who else is chosen.
+// refuse applies the filters that do not depend on the other chosen workers.
 func refuse(w *Worker, bytes uint64) (Refusal, string) {
 	switch {
 	case w.State != messages.WorkerState_HEALTHY:
@@ -201,15 +198,14 @@ type Request struct {
 	Preference string // of disk, from the tier's row; empty: the tier's own
 	// First must be the first member, whatever its score; empty: the best worker is.
 	First string
-	// Beside are nodes that hold a copy already and keep it: what is chosen goes onto
-	// other hosts, and away from their racks and datacenters where that is possible.
+	// Beside are nodes that hold a copy already and keep it. New copies go to other hosts, and away from their racks
+	// and datacenters where that is possible.
 	Beside []string
 }
 
-// Pick judges every worker and chooses members, the best first. There may be fewer
-// than were asked for; the caller knows how few are too few. judged is ordered:
-// chosen, eligible by score, refused by name. Ties go to the lower node id, so the
-// same input gives the same choice.
+// Pick judges every worker and chooses members, the best first. There may be fewer than were asked for; the caller
+// checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower node id, so
+// the same input gives the same choice.
 func Pick(req Request, workers []Worker, by Weights) (members []string, judged []Judgement) {
 	byNode, judged := judge(req, workers, by)
 	d := newDomains()
@@ -238,14 +234,13 @@ func Explain(req Request, members []string, workers []Worker, by Weights) []Judg
 	return mark(judged, members, byNode, d, "open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
-// judge scores the workers, the best first, and asks the filters that do not depend on who
-// else is chosen.
+// judge scores the workers, the best first, and applies refuse to each.
 func judge(req Request, workers []Worker, by Weights) (byNode map[string]*Worker, judged []Judgement) {
 	byNode = make(map[string]*Worker, len(workers))
 	for i := range workers {
 		w := &workers[i]
 		if w.State == messages.WorkerState_LEFT {
-			continue // nobody's any more: not even one that is refused
+			continue // not even listed as refused
 		}
 		byNode[w.Node] = w
 		j := Judgement{Node: w.Node, Open: w.Open}
@@ -257,8 +252,7 @@ func judge(req Request, workers []Worker, by Weights) (byNode map[string]*Worker
 	return byNode, judged
 }
 
-// mark notes who is chosen, who cannot be beside them, and why workers with higher scores
-// are passed over.
+// mark records which workers were chosen, which share a host with them, and why higher scores were passed over.
 func mark(judged []Judgement, members []string, byNode map[string]*Worker, d *domains, passedOver string) []Judgement {
 	lowest := math.Inf(1)
 	for _, j := range judged {
@@ -298,9 +292,9 @@ func rank(j Judgement) int {
 	return 1 << 21
 }
 
-// choose adds workers to members until there are req.Copies: req.First, then always one of those that bring a new datacenter, else a new
-// rack, else only a new host: the best, or one that scores like it and has fewer open
-// volumes. It returns nothing if req.First cannot be chosen.
+// choose adds workers to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
+// a new rack, then a new host. Within that group it takes the best score, or a similar score with fewer open volumes.
+// It returns nothing if req.First cannot be chosen.
 func choose(req Request, members []string, judged []Judgement, byNode map[string]*Worker, d *domains) []string {
 	for len(members) < req.Copies {
 		var best, next *Judgement // judged has the highest scores first
@@ -347,7 +341,7 @@ func Spread(workers []*Worker) (hosts, dcs, racks int) {
 	return len(d.hosts), len(d.dcs), len(d.racks)
 }
 
-// hostOf is the failure domain of a worker; one without a label stands alone.
+// hostOf returns the host of a worker. A worker without a label is on a host of its own.
 func hostOf(w *Worker) string {
 	if w.Host == "" {
 		return "\x00" + w.Node

@@ -21,8 +21,8 @@ const presentFor = 10 * time.Second
 // Present reports whether the worker has reported its disk lately. It is false for a nil Space.
 func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) < presentFor }
 
-// WorkerOf describes a worker to placement by its row and its space, which may be nil. Where placement by
-// the type of disk, or over datacenters, is not licensed, all workers are alike in that.
+// WorkerOf describes a worker to placement by its row and its space, which may be nil. It clears the disk type and the
+// datacenter if the licence does not cover placement by them.
 func WorkerOf(node string, row *messages.WorkerRow, s *Space, cluster *messages.ClusterRow) Worker {
 	grant := license.Of(cluster.GetLicense())
 	w := Worker{

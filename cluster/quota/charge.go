@@ -6,8 +6,8 @@ import (
 	"tiercel/messages"
 )
 
-// Charge is what a file of so many bytes counts when it is written: its size, or by
-// the cluster's settings its size times the copies that its tier wants at that time.
+// Charge returns the bytes that a new file counts against the quota: its size, times its tier's copies if the cluster's
+// settings count copies.
 func Charge(cluster *messages.ClusterRow, fileTier uint32, size uint64) int64 {
 	if !cluster.GetSettings().GetQuotaCountsCopies() {
 		return int64(size)
@@ -15,7 +15,7 @@ func Charge(cluster *messages.ClusterRow, fileTier uint32, size uint64) int64 {
 	return int64(size) * int64(tier.Wanted(cluster.GetTiers(), model.Tier(fileTier), int(cluster.GetReplicationFactor())))
 }
 
-// Charged is what a file counts, as it was settled when it was written; nil counts nothing.
+// Charged returns the bytes that a file was charged when it was written, or 0 for nil.
 func Charged(row *messages.FileRow) int64 {
 	if row.GetChargedBytes() > 0 {
 		return int64(row.ChargedBytes)
@@ -23,7 +23,7 @@ func Charged(row *messages.FileRow) int64 {
 	return int64(row.GetSizeBytes())
 }
 
-// Fits reports whether a tenant's usage may be raised: what raises nothing always fits.
+// Fits reports whether a tenant's usage may grow by more bytes. It is always true if more <= 0.
 func Fits(row *messages.TenantRow, more int64) bool {
 	return !row.GetLimited() || more <= 0 || more <= row.LimitBytes-row.UsedBytes
 }

@@ -9,9 +9,9 @@ type Sample struct {
 }
 
 const (
-	// minSamples is what a forecast needs at least.
+	// minSamples is the fewest samples that a forecast needs.
 	minSamples = 4
-	// maxSamples are kept; then every other is forgotten, and they are taken half as often.
+	// maxSamples limits the history. At the limit, every second sample is dropped and the interval doubles.
 	maxSamples = 64
 	// horizon is as far as a forecast looks.
 	horizon = 10 * 365 * 24 * time.Hour
@@ -41,9 +41,8 @@ func (h *History) Note(s Sample, every time.Duration) {
 	h.samples, h.every = kept, 2*h.every
 }
 
-// FullAt is when usage reaches the limit if it goes on as it went, by the straight
-// line of least squares through the samples. ok is false when there are too few of
-// them, usage does not grow, or it is years away. Usage at the limit is full now.
+// FullAt predicts when usage reaches the limit, by a least-squares line through the samples. ok is false when there are
+// too few of them, usage does not grow, or it is years away. Usage at the limit is full now.
 func (h *History) FullAt(limit, used int64, now time.Time) (at time.Time, ok bool) {
 	n := float64(len(h.samples))
 	if len(h.samples) < minSamples {

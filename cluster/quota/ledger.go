@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// Lease is how long a hold lives without being heard of: longer than any write
-	// waits for its next piece. What ends in the ordinary way is released at once.
+	// Lease is how long a hold lives without renewal: longer than any write waits for its next piece. A write that ends
+	// normally releases its hold at once.
 	Lease = 5 * time.Minute
 	// MaxHolds bounds the writes under way for which something is reserved.
 	MaxHolds = 1 << 17
@@ -21,25 +21,25 @@ const (
 // are one write.
 type Key struct{ Session, Write uint64 }
 
-// Account is how a tenant stands in the catalog.
+// Account is a tenant's limit and usage in the catalog.
 type Account struct {
 	Limited    bool
 	LimitBytes int64
 	UsedBytes  int64
 }
 
-// Ask is the question whether a write may go on.
+// Ask is a request to reserve space for a write.
 type Ask struct {
 	Key       Key
 	Tenant    string
-	MoreBytes int64  // by which the write raises the usage, in all; 0 or less: it does not
-	Upload    uint64 // id in the log of what it has staged, 0: nothing yet
+	MoreBytes int64  // total growth of the usage; may be 0 or negative
+	Upload    uint64 // id of its staged upload, or 0
 }
 
-// Ledger knows what is reserved. The zero value is not ready: NewLedger.
+// Ledger tracks reservations. Create it with NewLedger.
 type Ledger struct {
 	holds    map[Key]hold
-	uploads  map[uint64]staged // of the time before this ledger
+	uploads  map[uint64]staged // inherited from an earlier master
 	reserved map[string]int64  // by tenant: the sum of both
 }
 
@@ -54,22 +54,21 @@ type staged struct {
 	bytes  int64
 }
 
-// NewLedger makes one without reservations.
+// NewLedger returns an empty ledger.
 func NewLedger() *Ledger {
 	return &Ledger{holds: make(map[Key]hold), uploads: make(map[uint64]staged), reserved: make(map[string]int64)}
 }
 
-// Inherit reserves what an upload has staged under an earlier master. Its gateway's
-// next word of it takes over from there.
+// Inherit reserves the bytes that an upload staged under an earlier master. The next Reserve for the upload replaces
+// this reservation.
 func (l *Ledger) Inherit(upload uint64, tenant string, bytes int64) {
 	l.forget(upload)
 	l.uploads[upload] = staged{tenant, bytes}
 	l.add(tenant, bytes)
 }
 
-// Reserve sets aside what a write needs in all, in place of what was set aside for it
-// before, and reports whether there is a hold now. The refusal is quota_exceeded with
-// all figures, or overloaded; a write that was refused has no hold.
+// Reserve replaces a write's hold with one for its total size, and reports whether there is a hold now. The refusal is
+// quota_exceeded with all figures, or overloaded; a write that was refused has no hold.
 func (l *Ledger) Reserve(a Account, ask Ask, now time.Time) (held bool, refusal error) {
 	if ask.Upload != 0 {
 		l.forget(ask.Upload)
@@ -125,10 +124,10 @@ func (l *Ledger) add(tenant string, bytes int64) {
 	}
 }
 
-// Reserved is what is set aside for a tenant's writes under way.
+// Reserved returns the bytes reserved for a tenant's writes under way.
 func (l *Ledger) Reserved(tenant string) int64 { return l.reserved[tenant] }
 
-// Expire ends the holds that were not heard of for their lease.
+// Expire ends the holds whose lease has run out.
 func (l *Ledger) Expire(now time.Time) (ended int) {
 	return l.drop(func(_ Key, h hold) bool { return now.Sub(h.heard) >= Lease })
 }
@@ -148,7 +147,7 @@ func (l *Ledger) drop(which func(Key, hold) bool) (ended int) {
 	return before - len(l.holds)
 }
 
-// Sessions are those with holds, ascending.
+// Sessions returns the sessions with holds, ascending.
 func (l *Ledger) Sessions() []uint64 {
 	found := make(map[uint64]bool)
 	for key := range l.holds {
@@ -157,5 +156,5 @@ func (l *Ledger) Sessions() []uint64 {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// Uploads are those that were inherited and not heard of since, ascending.
+// Uploads returns the inherited uploads that no Reserve has replaced, ascending.
 func (l *Ledger) Uploads() []uint64 { return slices.Sorted(maps.Keys(l.uploads)) }

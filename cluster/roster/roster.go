@@ -12,14 +12,14 @@ func PeerOf(node string, row *messages.WorkerRow) *messages.Peer {
 	return &messages.Peer{Node: node, Address: row.Address, Incarnation: row.Incarnation, RaftId: row.RaftId, ChangedAt: max(row.ChangedAt, row.RegisteredAt)}
 }
 
-// Roster is the peers whose place the log knows, each once. The zero value is empty.
+// Roster holds one entry for each peer whose address is in the log. The zero value is empty.
 type Roster struct {
 	peers []*messages.Peer // by ChangedAt, ascending; never changed in place
 	at    map[string]uint64
 }
 
-// Put takes over a peer; false: it is known already, or it is hearsay. The peer must
-// not be changed afterwards.
+// Put adds or updates a peer. It returns false if the change is already known or has no log index. The peer must not be
+// changed afterwards.
 func (r *Roster) Put(p *messages.Peer) bool {
 	known := r.at[p.GetNode()]
 	if p.GetChangedAt() <= known {
@@ -34,7 +34,7 @@ func (r *Roster) Put(p *messages.Peer) bool {
 	return true
 }
 
-// Knows reports whether a change of a node has been taken over.
+// Knows reports whether a change of a node has been recorded.
 func (r *Roster) Knows(node string, changedAt uint64) bool { return r.at[node] >= changedAt }
 
 // Drop forgets a node.
@@ -66,12 +66,10 @@ func (r *Roster) Newest() uint64 {
 	return r.peers[len(r.peers)-1].ChangedAt
 }
 
-// All is every peer, those that changed first come first. It is not to be changed,
-// and holds until the next Put or Drop.
+// All returns all peers, the oldest change first. The slice is read-only, and valid until the next Put or Drop.
 func (r *Roster) All() []*messages.Peer { return r.peers }
 
-// After returns at most limit peers that changed after an index. Whoever knew all
-// changes up to that index and takes these over knows all up to upTo.
+// After returns at most limit peers that changed after an index. They include every change up to upTo.
 func (r *Roster) After(index uint64, limit int) (peers []*messages.Peer, upTo uint64) {
 	rest := r.peers[r.search(index):]
 	if len(rest) > limit {

@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// Kind is what values a setting takes.
+// Kind is the type of a setting's value.
 type Kind string
 
 // The kinds, and the Go type that Of and Set use for each.
@@ -27,7 +27,7 @@ type Setting struct {
 	About     string `json:"about"`   // one or two sentences
 	Default   any    `json:"default"` // in a new cluster
 	AboveZero bool   `json:"-"`       // of a share
-	Feature   string `json:"-"`       // of the licence, without which a flag that is on does nothing; empty: none
+	Feature   string `json:"-"`       // licence feature that the flag needs, or ""
 
 	field   protoreflect.FieldDescriptor
 	carried bool // no rule of the catalog reads it
@@ -90,8 +90,8 @@ func Defaults() *messages.Settings {
 	return m
 }
 
-// WrongShare names the first share in m that is not a number from 0 to 1; empty: none. Shares that older nodes
-// only carry are not looked at: these could not refuse them.
+// WrongShare names the first share in m that is not a number from 0 to 1; empty: none. It skips carried settings,
+// because older nodes could not refuse them.
 func WrongShare(m *messages.Settings) string {
 	for _, s := range all {
 		if share, ok := s.Of(m).(float64); ok && !s.carried && !(share >= 0 && share <= 1) {

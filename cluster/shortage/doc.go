@@ -1,7 +1,5 @@
-// Package shortage says what a cluster cannot give with the workers that it has: fewer
-// copies than a tier asks for, writes that wait, no other node that takes over. Its
-// sentences are for operators; they stand among the warnings of /cluster/status and in the
-// answer to whatever brings them about.
+// Package shortage warns operators when a cluster has too few workers: tiers lack copies, writes wait, or failover is
+// impossible. The warnings appear in /cluster/status and in the answer to the request that causes them.
 //
 // It decides nothing, and is pure: rows come in, sentences go out. It asks cluster/license,
 // cluster/tier and cluster/voters for their rules instead of repeating them, and imports

@@ -11,8 +11,8 @@ import (
 	"tiercel/messages"
 )
 
-// Of names what the workers that stay cannot give: those that have neither left nor been
-// evacuated, and are not being drained. nodes are the names of rows.
+// Of returns a warning for each shortage. Workers that have left, are decommissioned or are draining do not count.
+// nodes has the node id of each row.
 func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) (out []string) {
 	if cluster == nil {
 		return nil
@@ -30,7 +30,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 	return out
 }
 
-// Waits reports whether writes of a tier wait for want of workers, as Of says in words.
+// Waits reports whether writes of any tier wait because there are too few workers.
 func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) bool {
 	hosts, stay := present(nodes, rows)
 	grant := license.Of(cluster.GetLicense())
@@ -49,7 +49,7 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 		stay++
 		host := row.Host
 		if host == "" {
-			host = "\x00" + nodes[i] // without a label it stands alone
+			host = "\x00" + nodes[i] // without a label, it is on a host of its own
 		}
 		on[host] = true
 	}
@@ -75,7 +75,7 @@ func counted(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// New are the shortages of after that before does not have: what a change brings about.
+// New returns the shortages that are in after and not in before.
 func New(before, after []string) (out []string) {
 	for _, s := range after {
 		if !slices.Contains(before, s) {

@@ -58,10 +58,8 @@ func NewTable(rows []*messages.TierRow) *Table {
 	return t
 }
 
-// For returns the tier of a path. A suffix says what a file is and a prefix
-// only where it lies, so the longest matching suffix is asked first
-// ("any *.emm", wherever), then the longest matching prefix; a path that
-// nothing matches is critical. Of equal patterns the more valuable tier wins.
+// For returns the tier of a path. The longest matching suffix wins ("*.emm" in any directory), then the longest
+// matching prefix; a path that nothing matches is critical. Of equal patterns the more valuable tier wins.
 func (t *Table) For(path string) model.Tier {
 	r, _ := t.match(path)
 	return r.tier
@@ -116,8 +114,7 @@ func Copies(tier model.Tier, replicationFactor int) int {
 	return n + 1
 }
 
-// Wanted is how many copies a tier has by the cluster's own rows: what its row says,
-// else Copies.
+// Wanted returns the copies that a tier's row configures, or else Copies.
 func Wanted(rows []*messages.TierRow, tier model.Tier, replicationFactor int) int {
 	for _, row := range rows {
 		if row.GetTier() == uint32(tier) && row.Copies > 0 {
@@ -127,8 +124,7 @@ func Wanted(rows []*messages.TierRow, tier model.Tier, replicationFactor int) in
 	return Copies(tier, replicationFactor)
 }
 
-// WantedOf is how many copies one volume has: one that was made when the licence had no
-// replication for its tier has no more than it had then.
+// WantedOf returns how many copies a volume should have, capped by the licence under which it was created.
 func WantedOf(row *messages.VolumeRow, rows []*messages.TierRow, replicationFactor int) int {
 	wanted := Wanted(rows, model.Tier(row.GetTier()), replicationFactor)
 	if most := int(row.GetLicensedCopies()); most > 0 {
@@ -147,9 +143,8 @@ func Preference(rows []*messages.TierRow, tier model.Tier) string {
 	return ""
 }
 
-// MinCopies is how many copies a write of a tier must have to be taken: what the tier's
-// row asks for, however many workers there are, else two of tier 1, where there are two
-// workers that have not left, and one of the others.
+// MinCopies returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
+// are at least two workers, and one otherwise.
 func MinCopies(rows []*messages.TierRow, tier model.Tier, workers int) int {
 	for _, row := range rows {
 		if row.GetTier() == uint32(tier) && row.MinCopies > 0 {

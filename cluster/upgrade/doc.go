@@ -6,7 +6,6 @@
 // cluster works as a version that all nodes know (ClusterRow.cluster_version). The master lets nothing
 // newer into the log, and raises the version by a command once every node can follow.
 //
-// What belongs to a version is declared where it is defined, by the options of messages/options.proto:
-// a kind of command, a field, a value. A rule of cluster/catalog that changes asks Catalog.since.
-// docs/howto/log-command.md shows both.
+// Commands, fields and enum values declare their version with the options of messages/options.proto. A rule of
+// cluster/catalog that changes asks Catalog.since. docs/howto/log-command.md shows both.
 package upgrade

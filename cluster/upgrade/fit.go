@@ -15,12 +15,11 @@ import (
 //	3  old versions of files; links; multipart uploads end in one command, and expire; long paths of S3 objects
 const Newest = 3
 
-// Fit returns a command as a cluster of a version may log it: itself, or a copy without what older
-// nodes do without. What they cannot do without is refused with conflict: the cluster has to be
-// upgraded first.
+// Fit adapts a command to a cluster version. It returns the command itself, or a copy without newer optional fields. It
+// returns conflict if the command requires a newer version.
 func Fit(cmd *messages.Command, version uint32) (*messages.Command, error) {
 	if raise := cmd.GetRaiseVersion(); raise != nil {
-		version = raise.Version // which all nodes know, or it would not be proposed
+		version = raise.Version // proposed only if all nodes know it
 	}
 	if version >= Newest {
 		return cmd, nil
@@ -38,7 +37,7 @@ func Fit(cmd *messages.Command, version uint32) (*messages.Command, error) {
 	return cmd, nil
 }
 
-// AsSeenBy returns a command as a program finds it that knows no newer version: without all that is newer.
+// AsSeenBy returns a copy of a command without the fields that are newer than version.
 func AsSeenBy(cmd *messages.Command, version uint32) *messages.Command {
 	cmd = proto.CloneOf(cmd)
 	f := fitting{version: version}
@@ -46,7 +45,7 @@ func AsSeenBy(cmd *messages.Command, version uint32) *messages.Command {
 	return cmd
 }
 
-// since is the cluster version that brought what a descriptor describes, and whether an older cluster does without it.
+// since returns the cluster version that introduced a field or enum value, and whether older clusters may omit it.
 func since(d protoreflect.Descriptor) (version uint32, optional bool) {
 	switch options := d.Options(); d.(type) {
 	case protoreflect.FieldDescriptor:
@@ -57,11 +56,11 @@ func since(d protoreflect.Descriptor) (version uint32, optional bool) {
 	return 0, false
 }
 
-// fitting is one walk over what a command holds.
+// fitting is the state of one walk over a command's fields.
 type fitting struct {
 	version uint32
-	spare   bool   // something is to be left out
-	needs   uint32 // the newest version that something needs; 0: none beyond ours
+	spare   bool   // an optional field must be removed
+	needs   uint32 // highest version required above ours, or 0
 	name    protoreflect.FullName
 }
 
@@ -79,7 +78,7 @@ func (f *fitting) message(m protoreflect.Message, strip bool) {
 			return true
 		}
 		switch {
-		case field.IsMap(): // of names and texts
+		case field.IsMap(): // maps hold only strings
 		case field.IsList():
 			for i := range v.List().Len() {
 				f.value(field, v.List().Get(i), strip)

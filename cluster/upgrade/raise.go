@@ -7,14 +7,14 @@ import (
 	"tiercel/messages"
 )
 
-// Stand is how far the upgrade of a cluster is.
+// Stand is the progress of a cluster's upgrade.
 type Stand struct {
-	Version uint32   // that the cluster works as
+	Version uint32   // current cluster version
 	Known   uint32   // the newest that this program and all nodes know
 	Older   []string // nodes that do not know the newest version of this program
 }
 
-// Of looks at the workers that have not left, by the names of their nodes. Each node of the log is one of them.
+// Of returns the progress over all workers that have not left. These include all voters and learners.
 func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) Stand {
 	s := Stand{Version: cluster.GetClusterVersion(), Known: Newest, Older: Older(Newest, nodes, rows)}
 	for s.Known > 1 && len(Older(s.Known, nodes, rows)) > 0 {
@@ -23,10 +23,10 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 	return s
 }
 
-// Older are the nodes that do not know a version.
+// Older returns the nodes that do not know a version.
 func Older(version uint32, nodes []string, rows []*messages.WorkerRow) (out []string) {
 	for i, w := range rows {
-		// A row without the version is from a start before there was a second one.
+		// A row without a version was written by version 1.
 		if w.State != messages.WorkerState_LEFT && max(1, w.MaxClusterVersion) < uint64(version) {
 			out = append(out, nodes[i])
 		}
@@ -42,7 +42,7 @@ func (s Stand) Due(settings *messages.Settings) bool {
 // maxNamed nodes are named in a notice.
 const maxNamed = 5
 
-// Notice says what an upgrade under way still waits for, and what to do; empty: nothing.
+// Notice explains why an upgrade is not complete and what to do, or returns "".
 func (s Stand) Notice(settings *messages.Settings) string {
 	switch {
 	case s.Version == 0 || s.Version >= Newest:

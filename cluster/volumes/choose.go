@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// minCopies is what the tier asks for; one where the licence has no more.
+// minCopies returns the tier's minimum number of copies, or 1 if the licence allows no more.
 func (p *planner) minCopies(t model.Tier) int {
 	if p.in.Single[t] {
 		return 1
@@ -47,9 +47,8 @@ func outOfOrder(w Worker) bool {
 		(w.State != messages.WorkerState_HEALTHY || w.Failing != "" || w.Suspect != "")
 }
 
-// pick chooses workers by score (docs/design.md "Placement"). lead, if not empty, must be the
-// primary. lasting leaves out what changes from one moment to the next. Workers in without
-// are not chosen.
+// pick chooses workers by score (docs/design.md "Placement"). lead, if not empty, must be the primary. lasting leaves
+// out load, latency and open volumes. Workers in without are not chosen.
 func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...string) ([]string, []placement.Judgement) {
 	workers := make([]placement.Worker, 0, len(p.in.Workers))
 	for i := range p.in.Workers {

@@ -3,10 +3,9 @@
 // which workers. The row in the catalog is the arbiter and workers' reports are
 // evidence; Plan compares the two.
 //
-// It refuses to guess: a copy that is missing, damaged or of a generation the
-// catalog does not know is sealed where the catalog stands, never declared lost.
-// Only an intact file that is too short is (the catalog does that, in ReopenVolume).
-// A volume of several members is never reopened after any of them was restarted.
+// It refuses to guess: a copy that is missing, damaged or of a generation the catalog does not know is sealed at the
+// catalog's committed end, never declared lost. Only an intact file that is too short counts as a loss (the catalog
+// does that, in ReopenVolume). A volume of several members is never reopened after any of them was restarted.
 //
 // Open volumes follow the workers: when a new one would be at a clearly better place, it
 // is made and takes over.

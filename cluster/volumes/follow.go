@@ -45,17 +45,17 @@ func (p *planner) follow() {
 	}
 }
 
-// tierPlan is what is known of a tier whose volumes follow the workers.
+// tierPlan is the working state of follow for one tier.
 type tierPlan struct {
 	best       place    // of a new volume
 	leaders    []string // workers that should be the primary of a volume
 	stay, move []*open
-	ready      bool // one that stays takes writes
+	ready      bool // a volume in stay takes writes
 	reserve    bool // there is a volume in reserve
 }
 
-// sealSpare seals volumes whose primary has another one that takes writes, if the tier has
-// more than enough with primaries that are as good as any.
+// sealSpare seals a primary's extra writable volumes while the tier has more than PerTier volumes on its best
+// primaries.
 func (p *planner) sealSpare(plan *tierPlan) {
 	spare, writes := -p.in.PerTier, make(map[string]bool)
 	for _, o := range plan.stay {
@@ -69,7 +69,7 @@ func (p *planner) sealSpare(plan *tierPlan) {
 			continue
 		}
 		rest := slices.DeleteFunc(slices.Clone(plan.stay), func(other *open) bool { return other == o })
-		needed := len(shared(plan.stay)) == 0 && len(shared(rest)) > 0 // the others all need one worker, and it does not
+		needed := len(shared(plan.stay)) == 0 && len(shared(rest)) > 0 // only o avoids the worker that the rest share
 		if spare > 0 && writes[lead] && slices.Contains(plan.leaders, lead) && !needed {
 			p.seal(o.usable, CauseSpare)
 			plan.stay = rest
@@ -140,8 +140,8 @@ func (p *planner) fill(t model.Tier, plan *tierPlan) {
 	}
 }
 
-// sort divides the open volumes of a tier into those that stay and those that should move
-// to a place like best. ready reports whether one that stays takes writes already.
+// sort divides the open volumes of a tier into those that stay and those that should move to a place like best. ready
+// reports whether a volume in stay takes writes already.
 func (p *planner) sort(t model.Tier, best place) (stay, move []*open, ready bool) {
 	for _, o := range p.open[t] {
 		if p.whyMove(t, o.members, best) != "" {
@@ -172,8 +172,8 @@ func (p *planner) whyMove(t model.Tier, members []string, best place) string {
 	return whyMove(old, best, wanted)
 }
 
-// leaders returns the workers that should be the primary of a volume of a tier: those that
-// score like first, where the best new volume would have its primary, and have no slow disk.
+// leaders returns the workers that should be the primary of a volume of a tier. They score about as well as first, the
+// best primary. Slow disks are left out unless first has one, too.
 func (p *planner) leaders(t model.Tier, first string, judged []placement.Judgement) (nodes []string) {
 	least := p.lasting(t, p.byNode[first]) - placement.SimilarScore
 	for _, j := range judged {
@@ -187,7 +187,8 @@ func (p *planner) leaders(t model.Tier, first string, judged []placement.Judgeme
 	return nodes
 }
 
-// create plans a volume with the given primary, if not empty, where it is not soon to move.
+// create plans a volume with lead as primary ("" for any). It returns false if there is no place where the volume would
+// stay.
 func (p *planner) create(t model.Tier, lead string, best place) bool {
 	members, judged := p.pick(t, lead, false)
 	if p.whyMove(t, members, best) != "" {
@@ -206,7 +207,7 @@ func (p *planner) created(t model.Tier, members []string, judged []placement.Jud
 	p.actions = append(p.actions, Action{Kind: Create, Tier: t, Members: members, Cause: placement.Decision(judged, p.wanted(t))})
 }
 
-// stay counts volumes that go on, and returns those to the caller that take writes.
+// stay counts volumes that remain open, and adds the writable ones to p.usable.
 func (p *planner) stay(volumes []*open) {
 	for _, o := range volumes {
 		p.hold(o.members)

@@ -2,8 +2,8 @@ package volumes
 
 import "tiercel/messages"
 
-// Holders are the workers whose own word about their copies decides something: the
-// members of open volumes, and those of sealed ones that are not known to be whole.
+// Holders returns the workers whose volume reports are needed: the members of open volumes, and those of sealed ones
+// that are not known to be whole.
 func Holders(rows []*messages.VolumeRow) map[string]bool {
 	out := make(map[string]bool)
 	for _, row := range rows {

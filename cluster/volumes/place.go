@@ -9,10 +9,9 @@ import (
 	"tiercel/cluster/tier"
 )
 
-// clearlyHigher is the least by which a worker must score higher (placement.Lasting) for a
-// volume to move to it: a type of disk that suits the tier, or 25 % more free space. It is
-// twice placement.SimilarScore, up to which workers are given volumes like the best one, so
-// that a volume that was just opened is not soon too bad to stay.
+// clearlyHigher is the lead in score (placement.Lasting) that a worker needs for a volume to move to it: a type of disk
+// that suits the tier, or 25 % more free space. It is twice placement.SimilarScore, so that a newly opened volume does
+// not move again soon.
 const clearlyHigher = 0.10
 
 // Causes of a seal that lets a volume go on elsewhere.
@@ -26,7 +25,7 @@ const (
 	CauseHigherScore     = "other workers have disks that suit the tier better, or much more free space"
 )
 
-// place is what the workers of a volume are worth to it.
+// place rates the set of workers that holds a volume.
 type place struct {
 	copies, dcs, racks int
 	// slow is how many of the workers have a slow disk; the primary counts twice.
@@ -78,7 +77,7 @@ func scoresHigher(old, best []float64) bool {
 	return clearly && sum > 0
 }
 
-// placeOf returns what a set of workers is worth to a volume of a tier.
+// placeOf rates a set of workers for a volume of a tier.
 func (p *planner) placeOf(t model.Tier, members []string) (at place) {
 	var workers []*placement.Worker
 	for i, node := range members {

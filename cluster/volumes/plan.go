@@ -48,8 +48,7 @@ type Usable struct {
 // Worker is a node that may hold volumes.
 type Worker struct {
 	placement.Worker
-	// Reports are the copies it told of in this look; Reached is false when it did
-	// not answer.
+	// Reports has the copies that it reported in this round. Reached is false if it did not answer.
 	Reports map[uint64]*messages.VolumeReport
 }
 
@@ -60,15 +59,14 @@ type Input struct {
 	// Fresh are the volumes whose creation, or whose present generation, this master
 	// logged and for which the workers have not been asked to open a file yet.
 	Fresh map[uint64]bool
-	// Opening are the volumes that workers are being told to open, or were during this
-	// look: what is reported of them is older than that.
+	// Opening has the volumes that were being opened during this round of reports. Their reports may be outdated.
 	Opening map[uint64]bool
 	// PerTier is the least number of volumes that each tier has open.
 	PerTier           int
 	ReplicationFactor int
 	Tiers             []*messages.TierRow
 	Weights           placement.Weights
-	// Single are the tiers of which a new volume gets one copy: the licence has no more.
+	// Single has the tiers whose new volumes the licence limits to one copy.
 	Single map[model.Tier]bool
 	// Coming are the members of volumes that are being created at this moment.
 	Coming map[model.Tier][][]string
@@ -164,8 +162,8 @@ func (p *planner) seal(u *Usable, cause string) {
 	}, cause))
 }
 
-// writable reports whether every member takes appends. A follower that has not
-// answered in this look is the primary's business, which watches it.
+// writable reports whether every member takes appends. A follower that has not reported in this round is ignored,
+// because the primary watches it.
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	u := Usable{Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier)}
 	for i, m := range row.Members {
@@ -264,8 +262,7 @@ func (p *planner) judgeSingle(row *messages.VolumeRow, a Action, reports []*mess
 		case fresh:
 			return open, full
 		case row.CommittedEnd == 0:
-			// Nothing is named in it. A new generation all the same: an append that is
-			// still on its way names the old one.
+			// No file refers to it. It still needs a new generation, because an append in flight carries the old one.
 			return reopen, full
 		}
 		return sealed(a, "the worker has no file for it"), false

@@ -61,8 +61,7 @@ func Plan(in Input) *Change {
 	}
 	var stay, left []uint64
 	for _, id := range in.Voters {
-		// An id that nobody has was that of a node which lost its log, and came back with
-		// another one.
+		// An unknown id belonged to a node that lost its log and came back with a new id.
 		if w, known := byID[id]; known && gone(w.State) || !known && id != in.Self {
 			left = append(left, id)
 		} else {
@@ -81,13 +80,12 @@ func Plan(in Input) *Change {
 	return grow(in, stay, left, candidates, need)
 }
 
-// fit are the healthy workers that do not vote, the best disks first; those that
-// already learn come before equals.
+// fit returns the healthy workers that do not vote: learners first, then by rank.
 func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	var out []election.Candidate
 	for _, w := range in.Workers {
 		if w.RaftID != 0 && w.State == messages.WorkerState_HEALTHY && !slices.Contains(in.Voters, w.RaftID) && byID[w.RaftID].Node == w.Node {
-			w.Voter, w.Licensed = true, true // as which it is judged
+			w.Voter, w.Licensed = true, true // rank it as if it were a voter
 			out = append(out, w)
 		}
 	}
@@ -103,8 +101,7 @@ func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	return out
 }
 
-// standby keeps one learner beside a single voter, so that a take-over by hand
-// has something to take over.
+// standby keeps one learner beside a single voter, so that a manual takeover has a copy of the log.
 func standby(in Input, byID map[uint64]election.Candidate, candidates []election.Candidate, stay []uint64) *Change {
 	if len(stay) == 0 {
 		return nil
@@ -112,7 +109,7 @@ func standby(in Input, byID map[uint64]election.Candidate, candidates []election
 	if len(candidates) == 0 {
 		for _, id := range in.Learners {
 			if w, known := byID[id]; known && gone(w.State) {
-				// Writes wait for a standby; not for one that will not come back.
+				// Writes wait for the standby, so remove one that will not come back.
 				return &Change{Voters: in.Voters, Cause: w.Node + " is gone and nobody else can stand by"}
 			}
 		}
@@ -125,8 +122,8 @@ func standby(in Input, byID map[uint64]election.Candidate, candidates []election
 	return &Change{Voters: in.Voters, Learners: want, Cause: candidates[0].Node + " stands by"}
 }
 
-// grow adds what is missing: first as learners, then, all at once, as voters in
-// the place of those that are gone.
+// grow adds missing voters as learners. When all have caught up, it promotes them together and removes the voters they
+// replace.
 func grow(in Input, stay, left []uint64, candidates []election.Candidate, need int) *Change {
 	if need <= 0 {
 		if len(in.Learners) > 0 {
@@ -135,7 +132,7 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 		return nil
 	}
 	if len(candidates) < need {
-		// One for one all the same, as far as it goes; growth only as a whole.
+		// Too few candidates to grow. Replace as many lost voters as possible.
 		if need = min(len(candidates), len(left)); need == 0 {
 			return nil
 		}
@@ -154,13 +151,13 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 		return &Change{Voters: in.Voters, Learners: chosen, Cause: fmt.Sprintf("%d voters are needed", need)}
 	}
 	next := slices.Concat(stay, chosen)
-	// Whoever is gone and has no replacement yet keeps its place: never fewer.
+	// A lost voter stays in the set until it has a replacement.
 	next = append(next, left[min(len(left), len(chosen)):]...)
 	return &Change{Voters: next, Cause: fmt.Sprintf("%d learners have caught up, %d voters are gone", need, len(left))}
 }
 
-// smaller is the one way to fewer voters: nodes left for good, on request, and
-// nobody is there to take their places.
+// smaller shrinks the set if an operator has removed voters and there are too few replacements. Nothing else shrinks
+// it.
 func smaller(in Input, byID map[uint64]election.Candidate, stay, left []uint64, candidates []election.Candidate, need int) *Change {
 	for _, id := range left {
 		if byID[id].State != messages.WorkerState_LEFT {

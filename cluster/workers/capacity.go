@@ -6,7 +6,7 @@ import (
 	"tiercel/messages"
 )
 
-// MaxNamed workers of a sum are named as beyond the warning share, and as failing.
+// MaxNamed limits the workers listed in each warning of a capacity report.
 const MaxNamed = 16
 
 // Capacity sums what the workers reported of their disks, by disk type and by whether they

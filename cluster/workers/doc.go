@@ -1,6 +1,5 @@
-// Package workers is what the master knows of the workers: their rows in the catalog, and what each has reported of
-// its disk and its way to the others. From that it says which of them take new content, how much all disks together
-// have, and which disks are full, failing or slow.
+// Package workers is the master's view of the workers: their catalog rows, disk reports and latencies. From these it
+// derives which workers take new content, the total capacity, and which disks are full, failing or slow.
 //
 // It is pure: the coordinator brings the state. It imports cluster/capacity, cluster/health, cluster/model,
 // cluster/placement, cluster/tier and messages. Read view.go.

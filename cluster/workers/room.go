@@ -16,7 +16,7 @@ func (v *View) Failing(node string) bool {
 	return v.Space[node] != nil && v.Space[node].Report.Failing != ""
 }
 
-// Free is what all workers together can take; known is false until each has said what it has.
+// Free returns the writable bytes of all workers. known is false until each has reported.
 func (v *View) Free() (bytes uint64, known bool) {
 	for i, node := range v.Nodes {
 		if v.Space[node] == nil && v.Rows[i].State < messages.WorkerState_DECOMMISSIONED {
@@ -30,7 +30,7 @@ func (v *View) Free() (bytes uint64, known bool) {
 	return bytes, len(parts) > 0
 }
 
-// AllFull reports whether no worker that was heard takes new content, for want of space.
+// AllFull reports whether every worker that has reported is out of space.
 func (v *View) AllFull() bool {
 	for _, s := range v.Space {
 		if s.Report.AcceptsWrites || s.Report.Failing != "" {
@@ -40,7 +40,7 @@ func (v *View) AllFull() bool {
 	return len(v.Space) > 0
 }
 
-// FullUpTo says which bound the disks have met that take nothing new, once each.
+// FullUpTo names the limits that the full disks have reached.
 func (v *View) FullUpTo() string {
 	share, bounds := v.Cluster.GetSettings().GetReadOnlyUsedShare(), []string(nil)
 	for _, node := range v.Nodes {
@@ -50,13 +50,13 @@ func (v *View) FullUpTo() string {
 			}
 		}
 	}
-	if len(bounds) == 0 { // they take something, but not this much
+	if len(bounds) == 0 { // no disk is full, but this write is too large
 		return "up to the reserve or to disk.read_only_used_share"
 	}
 	return strings.Join(bounds, " or ")
 }
 
-// AllFailing names a worker whose disk fails, and how, when none takes new content.
+// AllFailing returns a failing worker and its disk error if no worker takes new content, else "".
 func (v *View) AllFailing() (how string) {
 	for _, node := range v.Nodes {
 		switch s := v.Space[node]; {

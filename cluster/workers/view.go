@@ -9,20 +9,21 @@ import (
 	"tiercel/messages"
 )
 
-// View is the state. The zero value knows nobody; Space and Latency must be made before they are written to.
+// View holds the state of all workers. The zero value is empty; Space and Latency must be made before they are written
+// to.
 type View struct {
 	Cluster *messages.ClusterRow  // nil: the catalog has not been read
 	Nodes   []string              // every worker in the catalog, in order
 	Rows    []*messages.WorkerRow // of Nodes
 	// By node:
 	Space   map[string]*placement.Space // the newest report of its disk
-	Latency map[string]time.Duration    // median way to its peers
+	Latency map[string]time.Duration    // median latency to its peers
 	// Why a worker gets nothing new for now.
 	Suspects health.Suspects
 	Slow     health.SlowDisks
 }
 
-// NewView returns a view that knows nobody yet.
+// NewView returns an empty view.
 func NewView() *View {
 	return &View{Space: make(map[string]*placement.Space), Latency: make(map[string]time.Duration)}
 }

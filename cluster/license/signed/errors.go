@@ -6,8 +6,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// The reasons why a text is no licence for this program or cluster, in the details of
-// the error under model.DetailReason.
+// The reasons why a licence is refused, in the details of the error under model.DetailReason.
 const (
 	ReasonTooLong      = "license_too_long"
 	ReasonMalformed    = "license_malformed"
@@ -25,7 +24,7 @@ func refuse(reason, format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "verify licence", format, args...).With(model.DetailReason, reason)
 }
 
-// Reason is the reason of a refusal by this package; empty: it is none.
+// Reason returns the reason of an error from this package, or "".
 func Reason(err error) string {
 	var e *model.Error
 	if errors.As(err, &e) {

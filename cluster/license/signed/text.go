@@ -27,7 +27,7 @@ const (
 	useDevelopment = "development" // clearly marked: no one has paid for it
 )
 
-// Licence is what a text says.
+// Licence is a parsed licence text.
 type Licence struct {
 	ID         string
 	Customer   string
@@ -75,8 +75,7 @@ func (l *Licence) payload() string {
 
 const signatureName = "signature: "
 
-// split separates what is signed from the signature. Line ends and blank space around
-// the text may have suffered on the way here; nothing else may.
+// split separates the payload from the signature. It tolerates only CRLF line ends and surrounding white space.
 func split(text string) (payload, signature string, err error) {
 	if len(text) > MaxTextBytes {
 		return "", "", refuse(ReasonTooLong, "the text has %d bytes; a licence has at most %d", len(text), MaxTextBytes)
@@ -101,7 +100,7 @@ func split(text string) (payload, signature string, err error) {
 	return payload, signature, nil
 }
 
-// parse reads the signed lines. What it returns renders to the very same text.
+// parse reads the signed lines. The result renders to exactly the same text.
 func parse(payload string) (*Licence, error) {
 	lines := strings.Split(strings.TrimSuffix(payload, "\n"), "\n")
 	if len(lines) > maxLines {
@@ -156,7 +155,7 @@ func names(fields []field) string {
 	return strings.Join(out, ", ")
 }
 
-// check refuses what no issuer may sign.
+// check returns an error if a field of the licence is invalid.
 func (l *Licence) check() error {
 	for _, f := range []field{{"id", l.ID}, {"customer", l.Customer}} {
 		if f.value == "" || len(f.value) > maxValueBytes || !utf8.ValidString(f.value) || strings.TrimSpace(f.value) != f.value || strings.ContainsFunc(f.value, unicode.IsControl) {

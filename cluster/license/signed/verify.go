@@ -16,7 +16,7 @@ import (
 // ClockSkew is how far the issuer's clock may be ahead of ours.
 const ClockSkew = 10 * time.Minute
 
-// Keys says whom a program believes. The zero Keys believes the development key.
+// Keys holds the key that a program trusts. The zero value trusts the development key.
 type Keys struct{ release ed25519.PublicKey }
 
 // KeysOf reads the public key that a program was built with, in base64; empty: none, so
@@ -33,7 +33,7 @@ func KeysOf(built string) (Keys, error) {
 	return Keys{release: key}, nil
 }
 
-// Development reports whether development licences are believed.
+// Development reports whether development licences are accepted.
 func (k Keys) Development() bool { return k.release == nil }
 
 func (k Keys) public() ed25519.PublicKey {
@@ -49,8 +49,7 @@ func Fingerprint(key ed25519.PublicKey) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Verify reads a text that was signed with the key these Keys believe. Whether it is
-// valid now, and here, Judge says.
+// Verify parses a text and checks its signature. Judge checks its dates and cluster.
 func (k Keys) Verify(text string) (*Licence, error) {
 	payload, encoded, err := split(text)
 	if err != nil {
@@ -93,7 +92,7 @@ func (l *Licence) Judge(now time.Time, cluster string) error {
 	return nil
 }
 
-// Facts are what the log keeps of a licence.
+// Facts returns the catalog row of a licence.
 func (l *Licence) Facts() *messages.LicenseRow {
 	return &messages.LicenseRow{
 		Id: l.ID, Customer: l.Customer, Level: string(l.Level), IssuedUnixMs: l.Issued.UnixMilli(), ExpiresUnixMs: l.Expires.UnixMilli(),
@@ -101,8 +100,8 @@ func (l *Licence) Facts() *messages.LicenseRow {
 	}
 }
 
-// Set is the command that installs a text, verified for a cluster whose row of a licence
-// is old. The time that counts is the highest that the log has seen.
+// Set verifies a text and returns the command that installs it. old is the current licence row. Expiry is checked
+// against license.SeenAfter.
 func (k Keys) Set(text string, now time.Time, cluster string, old *messages.LicenseRow) (*messages.SetLicense, error) {
 	l, err := k.Verify(text)
 	if err != nil {
@@ -112,7 +111,7 @@ func (k Keys) Set(text string, now time.Time, cluster string, old *messages.Lice
 	if err := l.Judge(at, cluster); err != nil {
 		return nil, err
 	}
-	// What begins later is judged by our own clock: the log's time may have been told by the licence itself.
+	// Check the start date against the local clock, because at may come from the licence itself.
 	if err := l.Judge(now, cluster); Reason(err) == ReasonNotYetValid {
 		return nil, err
 	}
@@ -137,8 +136,8 @@ func Issue(l Licence, key ed25519.PrivateKey) (string, error) {
 	return text, nil
 }
 
-// developmentKey is no secret. What it signs is marked, and believed only by programs
-// that were built without a release key.
+// developmentKey is no secret. Its licences are marked, and accepted only by programs that were built without a release
+// key.
 var developmentKey = func() ed25519.PrivateKey {
 	seed := sha256.Sum256([]byte("tiercel development licence key: everybody has it"))
 	return ed25519.NewKeyFromSeed(seed[:])
@@ -155,12 +154,12 @@ func Develop(level license.Level, issued time.Time) (string, error) {
 	}, developmentKey)
 }
 
-// DevelopmentSet is the command that installs a development licence: what clusters for
-// trying and testing are founded with. It goes the way of every other licence.
+// DevelopmentSet returns the command that installs a development licence, for trial and test clusters. The licence is
+// verified like any other.
 func DevelopmentSet(level license.Level, now time.Time) *messages.SetLicense {
 	text, err := Develop(level, now)
 	if err != nil {
-		return nil // of a level that there is none of
+		return nil // unknown level
 	}
 	set, err := Keys{}.Set(text, now, "", nil)
 	if err != nil {
