@@ -13,8 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// The baselines say what the machine gives at best, in the same run: HTTP
-// without storage, and storage without HTTP.
+// The baselines measure the machine's limits in the same run: HTTP without storage, and storage without HTTP.
 
 // startEcho starts this program again as a bare HTTP server.
 func startEcho() (*server, error) {

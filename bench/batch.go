@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// batchOptions is what the comparison of batches with single PUTs can be told.
+// batchOptions configures the comparison of batches with single PUTs.
 type batchOptions struct {
 	binary   string
 	dataDir  string
@@ -50,7 +50,7 @@ func runBatch(w io.Writer, o batchOptions) error {
 	return withServer(o.binary, o.dataDir, func(s *server, dir string) error { return compareBatch(w, s, dir, o) })
 }
 
-// compareBatch is runBatch on a running server; dir is for what is traced.
+// compareBatch is runBatch on a running server; dir holds the trace.
 func compareBatch(w io.Writer, s *server, dir string, o batchOptions) error {
 	count := func() int { return 0 }
 	if o.strace {
@@ -97,8 +97,8 @@ func compareBatch(w io.Writer, s *server, dir string, o batchOptions) error {
 	return nil
 }
 
-// putBatch stores as many files in one request, as a tar archive. It is always the same one, below a
-// directory of each request's own, so that making it takes no time from the server.
+// putBatch stores items files in one request, as a tar archive. Every request sends the same archive to a new
+// directory, so that building it takes no CPU from the server.
 func putBatch(s *fileSet, items int) operation {
 	header := s.header() + "Content-Type: application/x-tar\r\n"
 	var archive bytes.Buffer

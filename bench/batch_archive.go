@@ -33,8 +33,8 @@ func (s *fileSet) archive(w io.Writer, items int) error {
 // its own.
 var syncCall = regexp.MustCompile(`\b(fdatasync|fsync)\(`)
 
-// traceSyncs has strace write the syncs of a process and its threads to a file; count says
-// how many there were, stop lets the process go.
+// traceSyncs has strace write the syncs of a process and its threads to a file. count returns their number, and stop
+// detaches strace.
 func traceSyncs(pid int, file string) (count func() int, stop func(), err error) {
 	cmd := exec.Command("strace", "-f", "-e", "trace=fdatasync,fsync", "-o", file, "-p", strconv.Itoa(pid))
 	said, err := cmd.StderrPipe()

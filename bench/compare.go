@@ -20,7 +20,7 @@ type program struct {
 	weed bool // SeaweedFS, not Tiercel
 }
 
-// compareOptions is what a comparison can be told.
+// compareOptions configures a comparison.
 type compareOptions struct {
 	programs []program // the others are compared with the first
 	works    []work
@@ -97,7 +97,7 @@ func (o *compareOptions) check() error {
 	}
 	seen := make(map[string]bool)
 	for i, p := range o.programs {
-		if _, err := os.Stat(p.path); err == nil { // not one to be found by PATH
+		if _, err := os.Stat(p.path); err == nil { // leave other names to PATH
 			if o.programs[i].path, err = filepath.Abs(p.path); err != nil {
 				return fmt.Errorf("find %s: %w", p.path, err)
 			}
@@ -115,7 +115,7 @@ func compare(ctx context.Context, o compareOptions) ([]comparison, error) {
 	var results []comparison
 	for _, w := range o.works {
 		c, err := o.run(ctx, w)
-		if ctx.Err() != nil { // the programs may have heard it, too, and have failed
+		if ctx.Err() != nil { // the interrupt may have made the programs fail
 			err = ctx.Err()
 		}
 		if err != nil {
@@ -168,8 +168,8 @@ func (o *compareOptions) run(ctx context.Context, w work) (c comparison, err err
 	return compareRounds(w, all)
 }
 
-// turns is the order of n programs in a round. It is reversed in every second one (ABBA), so
-// that neither a machine that becomes slower nor the place in the round favours anybody.
+// turns returns the order of n programs in a round. It is reversed in every second one (ABBA), so that neither a
+// machine that becomes slower nor the place in the round favours any program.
 func turns(round, n int) []int {
 	order := make([]int, n)
 	for i := range order {

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// comparison is what a workload has shown.
+// comparison is the result of one workload.
 type comparison struct {
 	Work        string     `json:"work"`
 	Name        string     `json:"name"`
 	Connections int        `json:"connections"`
-	Programs    []compared `json:"programs"` // the first is what the others are compared with
+	Programs    []compared `json:"programs"` // the first is the baseline
 }
 
 // compared is one program in a comparison.
@@ -32,7 +32,7 @@ type comparedFigure struct {
 	Rounds []float64 `json:"rounds"`
 }
 
-// figure is something that is compared.
+// figure is one metric of a comparison.
 type figure struct {
 	key   string // in JSON
 	name  string
@@ -40,8 +40,7 @@ type figure struct {
 	of    func(m measurement, files int) float64
 }
 
-// figures are those of the table, the steadiest first. Each is of one file, but for the latencies,
-// which are of a request.
+// figures are the table's columns, the steadiest first. Latencies are per request, the others per file.
 var figures = []figure{
 	{"server_cpu_us", "processor time", "server CPU µs/file", func(m measurement, files int) float64 {
 		return float64(m.ServerCPU.Nanoseconds()) / 1e3 / float64(m.Operations) / float64(files)
@@ -91,7 +90,7 @@ func compareRounds(w work, all []*contender) (comparison, error) {
 	return c, nil
 }
 
-// verdict says in words what differs from the first program, and what does not.
+// verdict describes which figures differ from the first program's.
 func (p compared) verdict() string {
 	var differs, same []string
 	for _, f := range figures {

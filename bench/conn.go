@@ -75,7 +75,7 @@ func (c *conn) connect() error {
 
 func (c *conn) close() {
 	if c.c != nil {
-		// An error of closing says nothing about an exchange that has ended.
+		// The exchange is over, so an error here does not matter.
 		_ = c.c.Close()
 		c.c = nil
 	}

@@ -38,7 +38,7 @@ func startContender(p program, w work, dir string) (*contender, error) {
 	if err := start(dir); err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.path, err)
 	}
-	// Spread over the nodes, because each program may have another one lead.
+	// Spread the connections over the nodes, because any of them may be the master.
 	for i := range w.connections {
 		c.conns = append(c.conns, newConn(c.addrs[i%len(c.addrs)], time.Minute))
 	}
@@ -72,8 +72,7 @@ func (c *contender) startNodes(dir string) error {
 	return nil
 }
 
-// startWeed starts all of SeaweedFS in one process. Its filer is asked to sync each file; what
-// it notes of the file is not synced.
+// startWeed starts all of SeaweedFS in one process. Its filer is asked to sync each file; its metadata is not synced.
 func (c *contender) startWeed(dir string) error {
 	ports, err := procs.FreePorts(6)
 	if err != nil {
@@ -121,7 +120,7 @@ func (c *contender) startWeed(dir string) error {
 	if err == nil && last.Operations == 1 {
 		return nil
 	}
-	text, _ := os.ReadFile(log.Name()) // without it there is less to tell
+	text, _ := os.ReadFile(log.Name()) // only for the error message
 	return errors.Join(fmt.Errorf("it stores nothing: %s; the end of its log: %s", last.failureList(), text[max(0, len(text)-2000):]), err, c.stop())
 }
 
@@ -150,9 +149,8 @@ func (c *contender) loop(op operation, l loop) loop {
 	return l
 }
 
-// turn runs the workload for a while. Every request begins and ends within it, so that
-// processor time and requests belong together. Then the program has a tenth of the time for
-// what it has put off, which counts as its processor time, too.
+// turn runs the workload for a while. Every request begins and ends within it, so that processor time and requests
+// belong together. The program then gets another tenth of the time for deferred work, whose processor time also counts.
 func (c *contender) turn(round int, length time.Duration) error {
 	before, err := c.cpu()
 	if err != nil {

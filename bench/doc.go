@@ -10,12 +10,10 @@
 //	go run ./bench s3                                   the same work over REST and over S3, by turns
 //	go run ./bench master                               what thousands of simulated workers cost the master
 //
-// The last one needs no server: bench/master runs the master's own actors in
-// simulation. For the rest it owns the load, the clock and the counting; it knows the server only by
-// its HTTP interface, its `ready` line and what Linux tells about a process.
-// It refuses to report figures without saying how they were synced, and counts
-// an operation only when the answer was right. bench/README.md explains the
-// method.
+// The last one needs no server: bench/master runs the master's own actors in simulation. The other commands know the
+// server only by its HTTP interface, its `ready` line and what Linux tells about a process. It refuses to report
+// figures without saying how they were synced, and counts an operation only when the answer was right. bench/README.md
+// explains the method.
 //
 // Read first: loop.go (the closed loop), workload.go (what one operation is).
 package main

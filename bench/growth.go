@@ -56,7 +56,7 @@ func growthCommand(w io.Writer, arguments []string) (err error) {
 	return nil
 }
 
-// grow stores files until there are so many, and writes the cells of the table that need no restart.
+// grow fills the server up to files files, and writes the cells of the table that need no restart.
 func grow(w io.Writer, s *server, stored, files uint64) error {
 	const prefix = "/bench/growth/"
 	m, err := loop{

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// largeFileOptions is what the test of one huge file can be told.
+// largeFileOptions configures the test of one huge file.
 type largeFileOptions struct {
 	binary  string
 	dataDir string
@@ -17,8 +17,8 @@ type largeFileOptions struct {
 	tier    int
 }
 
-// stream is content of any length that is never held: a random block over and
-// over, each time with its number at the front. It sums what was read.
+// stream generates content of any length: a repeated random block, stamped with its offset. It keeps a checksum of the
+// bytes read.
 type stream struct {
 	block []byte
 	at    int64

@@ -49,7 +49,7 @@ func (w *worker) content(s *fileSet) []byte {
 	return w.buf
 }
 
-// measurement is what one run of a loop found.
+// measurement is the result of one run of a loop.
 type measurement struct {
 	Name        string            `json:"name"`
 	Sync        string            `json:"sync"`
@@ -166,7 +166,7 @@ func (l loop) work(w *worker, phase *atomic.Int32, next *atomic.Uint64) {
 		begin = end
 		if code != "" {
 			if w.failures[code]++; code == codeNoAnswer {
-				begin = backOff() // a server that is away must not be drowned in connections
+				begin = backOff() // do not flood a server that is down
 			}
 			continue
 		}
@@ -207,7 +207,7 @@ type used struct {
 	peak           int64
 }
 
-// usage reads what was used so far; fresh begins a new peak.
+// usage returns the CPU time and peak memory so far. fresh resets the peak.
 func (l loop) usage(fresh bool) (used, error) {
 	u := used{client: ownCPU()}
 	if l.server == nil {

@@ -88,7 +88,7 @@ func newFlags(name string) *flag.FlagSet {
 	return flags
 }
 
-// parse reads flags and refuses what is left over.
+// parse reads flags and refuses extra arguments.
 func parse(flags *flag.FlagSet, arguments []string) error {
 	if err := flags.Parse(arguments); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
@@ -104,7 +104,7 @@ func parse(flags *flag.FlagSet, arguments []string) error {
 	return nil
 }
 
-// positive refuses figures that a run cannot begin with.
+// positive returns a usage error if a flag is not above zero.
 func positive(flags map[string]int64) error {
 	for name, value := range flags {
 		if value <= 0 {

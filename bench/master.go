@@ -89,7 +89,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	return errors.Join(failed, master.Write(w, all))
 }
 
-// profile writes a CPU profile until it is told that it is over.
+// profile writes a CPU profile until done is called.
 func profile(path string) (done func()) {
 	f, err := os.Create(path)
 	if err == nil {

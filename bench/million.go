@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// millionOptions is what the test of many small files can be told.
+// millionOptions configures the test of many small files.
 type millionOptions struct {
 	binary      string
 	dataDir     string

@@ -11,11 +11,10 @@ import (
 	"time"
 )
 
-// process is a running process as Linux tells about it. Elsewhere all figures
-// about the server are unknown.
+// process reads the statistics of a running process. They are available only on Linux.
 type process struct{ pid int }
 
-// memory reads one size of /proc/<pid>/status in bytes: VmRSS now, VmHWM at most.
+// memory reads one size of /proc/<pid>/status in bytes: VmRSS (current) or VmHWM (peak).
 func (p *process) memory(name string) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid))
 	if err != nil {
@@ -97,7 +96,7 @@ func listeningInodes(table string, port uint16, inodes map[string]bool) {
 	}
 }
 
-// diskUsage sums what the files under dir occupy and what they claim to hold.
+// diskUsage returns the allocated and the apparent size of the files under dir.
 func diskUsage(dir string) (allocated, apparent int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, entry os.DirEntry, err error) error {
 		if err != nil {

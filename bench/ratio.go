@@ -14,7 +14,7 @@ type ratio struct {
 	High   float64 `json:"high"`
 }
 
-// minRounds is how many it takes until an interval of 99 % exists.
+// minRounds is the fewest rounds that give a 99 % interval.
 const minRounds = 8
 
 // ratioOf takes one ratio a round. The interval is that of the sign test: it lies between the
@@ -45,7 +45,7 @@ func median(sorted []float64) float64 {
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
-// noise reports whether the figures may as well be equal.
+// noise reports whether the interval includes 1, so that the difference is not significant.
 func (r ratio) noise() bool { return r.Low <= 1 && r.High >= 1 }
 
 // change is the difference in percent: "+12 %", "−0.4 %".

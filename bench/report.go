@@ -67,7 +67,7 @@ func table(w io.Writer, all []measurement) error {
 	return err
 }
 
-// machine is a line about where the figures come from.
+// machine describes the machine in one line.
 func machine() string {
 	return fmt.Sprintf("%s, %d CPUs, %s, client on the same machine, %s\n",
 		runtime.GOOS+"/"+runtime.GOARCH, runtime.NumCPU(), runtime.Version(), time.Now().UTC().Format("2006-01-02"))

@@ -51,8 +51,7 @@ func withServer(binary, dataDir string, fn func(s *server, dir string) error) (e
 // With profiles it also asks it to serve net/http/pprof.
 func startServer(binary, dataDir string, profiles bool, more ...string) (*server, error) {
 	arguments := []string{"server", "--data-dir", dataDir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--log-level", "warn"}
-	// Tiers are asked for by name, which a node without a licence does not take; a binary
-	// from before there were licences takes everything.
+	// The workloads request tiers explicitly, which needs a licence. Old binaries cannot issue one and need none.
 	license := filepath.Join(filepath.Dir(dataDir), "license.txt")
 	if err := procs.IssueLicense(binary, "enterprise", license); err == nil {
 		arguments = append(arguments, "--license", license)

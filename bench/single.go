@@ -23,7 +23,7 @@ type single struct {
 	duration    time.Duration
 	warmUp      time.Duration
 	count       uint64
-	prepare     uint64 // files stored before anything else than put
+	prepare     uint64 // files stored first for workloads other than put
 	verifyEvery uint64
 	pprof       string
 	profile     string

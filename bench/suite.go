@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// suiteOptions is what the standard set can be told.
+// suiteOptions configures the standard set.
 type suiteOptions struct {
 	binary   string
 	dataDir  string // holds temporary directories; "" is the system's
@@ -65,7 +65,7 @@ func (s *suite) baselines(dir string) (err error) {
 	}
 	bareGet := bare
 	bareGet.name, bareGet.op = "baseline: HTTP alone, GET of 4 KiB", fetch(set.path(0))
-	// It has nothing to lose, and SIGTERM has no handler there.
+	// The echo server has no state and no SIGTERM handler.
 	defer func() { err = errors.Join(err, echoServer.stop(syscall.SIGKILL)) }()
 	for _, measure := range []func() (measurement, error){
 		bare.run, bareGet.run,

@@ -55,7 +55,7 @@ next:
 	return chosen, nil
 }
 
-// onWeed reports whether SeaweedFS has the like.
+// onWeed reports whether SeaweedFS can run the workload.
 func (w work) onWeed() bool { return w.nodes == 1 && w.files == 1 }
 
 // operation is one request; stored are the files that can be read.

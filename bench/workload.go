@@ -19,7 +19,7 @@ type fileSet struct {
 	spread int // directories that the files are spread over
 	block  []byte
 	route  string // before the prefix in a request's path
-	sync   string // query by which a PUT is durable, where a server must be asked; "?fsync=true"
+	sync   string // query that makes a PUT durable, if needed: "?fsync=true"
 }
 
 // newFileSet makes the content that all files of the set share but for a stamp.
@@ -54,8 +54,7 @@ func (s *fileSet) header() string {
 	return "X-Storage-Tier: " + strconv.Itoa(s.tier) + "\r\n"
 }
 
-// stamp makes buf, of the set's size and filled once with the block, the content
-// of file n: its number stands at the front.
+// stamp turns buf, a copy of the block, into the content of file n by writing n at its start.
 func (s *fileSet) stamp(buf []byte, n uint64) {
 	var number [8]byte
 	binary.LittleEndian.PutUint64(number[:], n)

@@ -6,5 +6,5 @@ import "time"
 
 var began = time.Now()
 
-// threadTime is the time that has passed: here nothing better is at hand.
+// threadTime falls back to wall time on this platform.
 func threadTime() time.Duration { return time.Since(began) }

@@ -7,16 +7,16 @@ import (
 	"tiercel/cluster/model"
 )
 
-// what is measured of a turn.
+// mode selects what the meter measures.
 type mode uint8
 
 const (
 	nothing mode = iota
 	processor
-	allocations // of heartbeats at the master only: each look stops the world
+	allocations // only for heartbeats, because reading them stops the world
 )
 
-// turns are all those of one actor for one type of message.
+// turns sums one actor's turns for one message type.
 type turns struct {
 	Count         int
 	Processor     time.Duration
@@ -29,7 +29,7 @@ type turnKey struct{ actor, message string }
 type meter struct {
 	node     model.NodeID
 	mode     mode
-	overhead time.Duration // of looking at the clock
+	overhead time.Duration // of reading the clock
 	all      map[turnKey]*turns
 }
 
@@ -44,7 +44,7 @@ func newMeter() *meter {
 	return m
 }
 
-// begin forgets what was measured.
+// begin resets the meter and sets its mode.
 func (m *meter) begin(what mode) { m.mode, m.all = what, make(map[turnKey]*turns) }
 
 // around is the world's hook.
@@ -97,7 +97,7 @@ func (m *meter) actor(path string) (sum time.Duration) {
 	return sum
 }
 
-// node sums all actors.
+// everybody returns the processor time of all actors.
 func (m *meter) everybody() (sum time.Duration) {
 	for _, t := range m.all {
 		sum += t.Processor
@@ -105,5 +105,5 @@ func (m *meter) everybody() (sum time.Duration) {
 	return sum
 }
 
-// each is one of count shares.
+// each divides sum by count.
 func each(sum time.Duration, count int) time.Duration { return sum / time.Duration(max(1, count)) }

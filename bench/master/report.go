@@ -46,8 +46,7 @@ func perTurn(t turns) string {
 // String is mean and extremes.
 func (s span) String() string { return fmt.Sprintf("%.2f (%.2f–%.2f)", s.Mean, s.Least, s.Most) }
 
-// Write tells the results of several sizes side by side, and whether what they cost
-// grew with the size.
+// Write prints the results of several cluster sizes side by side, and whether the cost per worker grew.
 func Write(out io.Writer, all []Result) error {
 	head, rule := "| workers |", "|---|"
 	for _, r := range all {
@@ -69,8 +68,8 @@ func Write(out io.Writer, all []Result) error {
 	return err
 }
 
-// tolerated is how much dearer one worker may be in the largest cluster than in the
-// smallest for the cost to be called linear: caches and sorting are not free.
+// tolerated is the factor by which the cost per worker may grow from the smallest to the largest cluster and still
+// count as linear. It allows for cache misses and sorting.
 const tolerated = 2.0
 
 // verdict compares what one worker costs in two clusters. Costs of all workers

@@ -18,8 +18,7 @@ type Options struct {
 	Seed     uint64
 	Interval time.Duration // of heartbeats
 	Killed   int           // at once, to see how soon that is noticed
-	// Measuring is called when a part ("join", "serve") begins; what it returns, when
-	// that is over. Nil: nobody profiles.
+	// Measuring, if not nil, is called when a phase ("join", "serve") begins. done is called when it ends.
 	Measuring func(part string) (done func())
 }
 
@@ -42,7 +41,7 @@ type Result struct {
 	// Processor time per worker and heartbeat interval, by part of the master's node.
 	Membership, Coordinator, Catalog, Node time.Duration
 
-	// Processor time per worker of all joining at once, and how long that took in the world.
+	// Processor time per worker when all join at once, and the virtual time that the join took.
 	JoinMembership, JoinNode time.Duration
 	JoinTook                 time.Duration
 
@@ -95,7 +94,7 @@ func Run(o Options) (Result, error) {
 	return r, nil
 }
 
-// baselinePath is where the actor is that only answers.
+// baselinePath is the path of the baseline actor.
 const baselinePath = "baseline"
 
 type answering struct{}
@@ -155,7 +154,7 @@ func (c *cluster) join(r *Result, o Options) error {
 	return nil
 }
 
-// serve measures the everyday: heartbeats, reports, looks, words.
+// serve measures the steady state: heartbeats, reports and announcements.
 func (c *cluster) serve(r *Result, o Options) error {
 	c.world.Run(o.Interval + 2*time.Second) // everybody has begun to beat
 	done := o.measuring("serve")
@@ -178,8 +177,7 @@ func (c *cluster) serve(r *Result, o Options) error {
 	return nil
 }
 
-// kill lets some workers fall silent, each at its own moment, and reads from the
-// catalog when the log had it.
+// kill lets some workers fall silent, each at its own moment, and reads from the catalog when that was detected.
 func (c *cluster) kill(r *Result, o Options) error {
 	died := make(map[string]time.Time)
 	for i := range o.Killed {
@@ -218,8 +216,8 @@ func (c *cluster) kill(r *Result, o Options) error {
 	return nil
 }
 
-// weigh stops the master's actors one after the other and sees what was theirs.
-// What two of them share, as rows, counts for the last one.
+// weigh stops the master's actors one by one and measures the heap that each frees. Shared data, such as rows, counts
+// for the last one.
 func (c *cluster) weigh(r *Result) {
 	with := heap()
 	weight := func(path string) int64 {

@@ -35,9 +35,7 @@ const (
 	volumeStart = volume.DataStart // where an empty volume ends
 )
 
-// worker is a simulated one: a node of the world without actors, whose two
-// addresses are processes that look at a message's type and answer what a master
-// needs to hear. It holds no bytes.
+// worker is a stub of a worker. It has no actors and stores no data; two endpoints answer the master's messages.
 type worker struct {
 	swarm    *swarm
 	node     *sim.Node
@@ -48,7 +46,7 @@ type worker struct {
 	dead     bool
 	beats    uint64
 	lastBeat time.Time
-	master   *actor.PID                        // hears of the disk
+	master   *actor.PID                        // receives the disk reports
 	copies   map[uint64]*messages.VolumeReport // by volume, as a real worker would report them
 }
 
@@ -139,7 +137,7 @@ func (w *worker) row() *messages.WorkerRow {
 	}
 }
 
-// member is what a real member of the same node would hear.
+// member handles the messages for a node's member actor.
 func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 	switch e.GetType() {
 	case greetReplyName:
@@ -149,7 +147,7 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		}
 		w.accepted, w.cluster = true, reply.ClusterId
 		w.swarm.accepted++
-		// Members do not beat in step: each began when it began.
+		// Real workers do not send their heartbeats in step.
 		phase := time.Duration(w.swarm.world.Rand().Int64N(int64(w.swarm.interval)))
 		w.host().StartTimer(phase, w.beat)
 	case areYouThereName:
@@ -192,7 +190,7 @@ func (w *worker) capacity() *messages.CapacityReport {
 	}
 }
 
-// report tells the master of the disk.
+// report sends a disk report to the master.
 func (w *worker) report() {
 	if w.dead {
 		return
@@ -201,7 +199,7 @@ func (w *worker) report() {
 	w.host().StartTimer(reportEvery, w.report)
 }
 
-// orders is what a real worker of the same node would be told.
+// orders handles the messages for a node's worker actor.
 func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 	if w.dead {
 		return

@@ -44,7 +44,7 @@ func write(file string, content []byte) error {
 	return os.WriteFile(file, content, 0o644)
 }
 
-// generate returns what each file should hold, by its path. doc is the document as it is.
+// generate returns the content of each generated file, by path. doc is the current OpenAPI document.
 func generate(doc []byte, list []settings.Setting) (map[string][]byte, error) {
 	config, err := configObject(doc, list)
 	if err != nil {
@@ -88,7 +88,7 @@ func findSchema(doc []byte, name string) (from, to int, err error) {
 	return from, from + size + len(end), nil
 }
 
-// withSchema returns the document with another schema of that name.
+// withSchema returns the document with the named schema replaced.
 func withSchema(doc []byte, name string, schema json.RawMessage) ([]byte, error) {
 	from, to, err := findSchema(doc, name)
 	if err != nil {
@@ -103,7 +103,7 @@ func withSchema(doc []byte, name string, schema json.RawMessage) ([]byte, error)
 	return out.Bytes(), nil
 }
 
-// enumSchema lists the values of an enum of messages, as the API writes them. 0 is none of them.
+// enumSchema lists the values of an enum of messages, as the API writes them. Value 0 is left out.
 func enumSchema(names map[int32]string) json.RawMessage {
 	schema := struct {
 		Type string   `json:"type"`
@@ -115,7 +115,7 @@ func enumSchema(names map[int32]string) json.RawMessage {
 	return encode(schema)
 }
 
-// encode writes a value that has no part which JSON lacks.
+// encode returns v as JSON, and panics if that fails.
 func encode(v any) json.RawMessage {
 	out, err := json.Marshal(v)
 	if err != nil {

@@ -17,7 +17,7 @@ type field struct {
 	name   string // in JSON
 	about  string
 	goType string
-	absent bool            // if it has no value, instead of null
+	absent bool            // omitted instead of null when unset
 	schema json.RawMessage // nil: that of object
 	object *object         // of a field that has fields itself
 }
@@ -69,7 +69,7 @@ func (o *object) write(out *strings.Builder) {
 	}
 }
 
-// goName is io_load as Go writes it: IOLoad.
+// goName converts a JSON name to a Go name: io_load becomes IOLoad.
 func goName(name string) string {
 	var out strings.Builder
 	for word := range strings.SplitSeq(name, "_") {

@@ -31,7 +31,7 @@ func shown(show func(f protoreflect.FieldDescriptor, name, about string)) {
 	}
 }
 
-// reportObject is what the API shows of a worker's newest report. A field that is `optional` in the report is absent
+// reportObject returns the API object of a worker's newest report. A field that is `optional` in the report is absent
 // if the worker did not send it; all others are null only as long as there is no report.
 func reportObject() *object {
 	o := &object{name: "WorkerReport", about: "is what a worker says of itself with each heartbeat."}

@@ -9,8 +9,8 @@ import (
 	"tiercel/cluster/settings"
 )
 
-// configObject is the configuration of a cluster: its settings, nested as their keys say, and what doc says of the
-// two fields that are no settings.
+// configObject returns the API object of the cluster's configuration: its settings, nested by key, and two other fields
+// whose schemas come from doc.
 func configObject(doc []byte, list []settings.Setting) (*object, error) {
 	from, to, err := findSchema(doc, "Config")
 	if err != nil {

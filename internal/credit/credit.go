@@ -10,8 +10,8 @@ import (
 type Part int
 
 const (
-	// Whole is reserved for requests of up to WholeBytes. They have arrived when their handler begins,
-	// so no client that stalls in its request can hold this part.
+	// Whole is reserved for requests of up to WholeBytes. Their bodies are complete before the handler starts, so a
+	// stalled client cannot hold this part.
 	Whole Part = iota
 	// Small is reserved for requests of up to SmallBytes, and for the beginning of those of unknown length.
 	Small
@@ -24,7 +24,7 @@ const (
 	SmallBytes = 64 << 10
 )
 
-// For returns the part for a request whose body has so many bytes, -1 if unknown.
+// For returns the part for a request body of size bytes (-1 if unknown).
 func For(size int64) Part {
 	switch {
 	case size >= 0 && size <= WholeBytes:
@@ -38,12 +38,12 @@ func For(size int64) Part {
 // reserveShare is the share of the credit that each reserve has: 1/16.
 const reserveShare = 16
 
-// Credit bounds what requests hold. Make one with New.
+// Credit bounds the memory that requests hold. Make one with New.
 type Credit struct {
 	parts [Shared + 1]*semaphore.Weighted
 }
 
-// New divides bytes. The shared part has at least leastShared, even if that makes more in all.
+// New divides bytes into the parts. The shared part gets at least leastShared, even if the total then exceeds bytes.
 func New(bytes, leastShared int64) *Credit {
 	reserve := bytes / reserveShare
 	return &Credit{[...]*semaphore.Weighted{
@@ -51,8 +51,7 @@ func New(bytes, leastShared int64) *Credit {
 	}}
 }
 
-// Try takes bytes that are free right now: shared ones, or else those of the part p. It returns where they
-// must be given back.
+// Try takes bytes without waiting, from the shared part or else from p. It returns the part to pass to Release.
 func (c *Credit) Try(p Part, bytes int64) (from Part, ok bool) {
 	for _, from := range [...]Part{Shared, p} {
 		if c.parts[from].TryAcquire(bytes) {

@@ -1,8 +1,8 @@
-// Package credit divides memory among requests so that large ones cannot use up what small ones need.
+// Package credit divides memory among requests so that large ones cannot starve small ones.
 //
-// Most of the memory is shared. Two small reserves are left for small requests, because clients that
-// stall in the midst of large ones may hold the whole shared part for as long as they are waited for.
-// Package actors/edge has one credit for the bodies of files, package httpapi one for batches.
+// Most of the memory is shared. Two small reserves are left for small requests, because clients that stall in the midst
+// of large ones may hold the whole shared part until they time out. Package actors/edge has one credit for the bodies
+// of files, package httpapi one for batches.
 //
 // It counts bytes and allocates nothing.
 //

@@ -6,15 +6,15 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// What a histogram tells apart: from a nanosecond to a day, to two digits. That is
-// 40 KiB, so that each of a thousand connections can have its own.
+// A histogram covers a nanosecond to a day, with two significant digits. It takes 40 KiB, so that each of a thousand
+// connections can have its own.
 const (
 	lowest  = time.Nanosecond
 	longest = 24 * time.Hour
 	digits  = 2
 )
 
-// MaxError is how much a quantile may be too high, as a share of it.
+// MaxError is the largest relative error of a quantile. Quantiles are never too low.
 const MaxError = 0.01
 
 // Histogram counts durations. The zero value is empty. It is used by one goroutine.
@@ -33,7 +33,7 @@ func (h *Histogram) ensure() {
 func (h *Histogram) Record(d time.Duration) {
 	d = min(max(d, 0), longest)
 	h.ensure()
-	// It can only refuse what is out of its range.
+	// It fails only for values out of range.
 	_ = h.counts.RecordValue(int64(d))
 	h.max = max(h.max, d)
 }

@@ -27,9 +27,8 @@
 // one run of the test, default 2m) are not. Then one or more edits; old and new are whole lines,
 // white space included, old must occur exactly once, and new may be empty.
 //
-// What does not count as caught: an edit whose old text is not found (planted
-// bugs stay in step with the code), a mutant that does not compile, a pattern
-// that runs no test, a test that fails without the edit, a test that was killed, and
+// These do not count as caught: an edit whose old text is not found (planted bugs stay in step with the code), a mutant
+// that does not compile, a pattern that runs no test, a test that fails without the edit, a test that was killed, and
 // one that merely ran out of time (unless expect asks for that).
 //
 // Read first: bug.go (the format), harness.go (one trial).

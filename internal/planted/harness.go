@@ -63,7 +63,7 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 	if err != nil {
 		return Caught{}, err
 	}
-	// Named as its overlay, which is its own: two bugs of one name may be tried at once.
+	// Name the binary after its unique overlay, because two bugs with the same name may run at once.
 	mutant, err := h.build(ctx, filepath.Base(filepath.Dir(overlay)), bug.Package, overlay)
 	if err != nil {
 		return Caught{}, fmt.Errorf("the mutant does not compile, which is no catch: %w", err)
@@ -198,7 +198,7 @@ func (h *Harness) passes(ctx context.Context, build func() (string, error), bug 
 	return nil
 }
 
-// testOutput is what one run of a test binary said.
+// testOutput is the result of one run of a test binary.
 type testOutput struct {
 	passed bool
 	text   string
@@ -207,12 +207,10 @@ type testOutput struct {
 // killGrace is how long a test binary may go on beyond its timeout.
 const killGrace = time.Minute
 
-// run runs the bug's test in its package directory. A pattern that runs no test
-// is an error, as is a binary that cannot be started or was killed: whatever it had said
-// by then, it has failed no test.
+// run runs the bug's test in its package directory. A pattern that runs no test is an error, as is a binary that cannot
+// be started or was killed: neither counts as a failed test.
 func (h *Harness) run(ctx context.Context, binary string, bug Bug) (testOutput, error) {
-	// The binary ends itself at its timeout and says so; on a slow machine it takes long
-	// to start and to dump its goroutines.
+	// The binary enforces its own timeout. Allow extra time for a slow machine to start it and dump its goroutines.
 	ctx, cancel := context.WithTimeout(ctx, bug.Timeout+killGrace)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "-test.run", bug.Run, "-test.v", "-test.timeout", bug.Timeout.String())

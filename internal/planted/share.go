@@ -31,6 +31,6 @@ func (s Share) Has(name string) bool {
 		return true
 	}
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(name)) // a hash takes everything
+	_, _ = h.Write([]byte(name)) // never fails
 	return h.Sum64()%s.of == s.part
 }

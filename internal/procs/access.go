@@ -9,7 +9,7 @@ func (o *Options) scheme() string {
 	return "http"
 }
 
-// transport speaks to nodes as Token and TLS say; nil: the default.
+// transport returns a transport that uses Token and TLS, or nil if neither is set.
 func (o *Options) transport() http.RoundTripper {
 	if o.Token == "" && o.TLS == nil {
 		return nil

@@ -29,17 +29,16 @@ type Options struct {
 	// License is the level of the development licence that the cluster is founded with;
 	// empty: enterprise. With "none" it has no licence.
 	License string
-	// Founder are more flags of the first node.
+	// Founder has extra flags for the first node.
 	Founder []string
-	// Unjoined leaves out --join: the nodes find each other by what Args say.
+	// Unjoined leaves out --join: the nodes find each other through flags in Args.
 	Unjoined bool
 	// IP is the address on which all listen; empty: 127.0.0.1.
 	IP string
-	// FirstUID makes each node a user of its own, counted from it, so that a packet
-	// filter can tell who sends; 0: all run as the caller. It needs root.
+	// FirstUID runs node n as user FirstUID+n, so that a packet filter can tell the nodes apart. With 0, all run as the
+	// caller. It needs root.
 	FirstUID uint32
-	// Token is what requests to the nodes carry; empty: none. TLS is what they speak; nil:
-	// plain HTTP.
+	// Token, if set, is sent with each request. TLS is the client's configuration; nil means plain HTTP.
 	Token string
 	TLS   *tls.Config
 	// ReadyWithin bounds each start; 0: Patience.
@@ -49,8 +48,8 @@ type Options struct {
 // Cluster is a number of server processes that joined each other.
 type Cluster struct {
 	opt    Options
-	client *http.Client // waits for what a node may wait for: a master, 30 s
-	quick  *http.Client // of questions that are asked again and again
+	client *http.Client // outlasts a node's 30 s wait for a master
+	quick  *http.Client // for polling
 	Nodes  []*Node
 	later  []*Node
 }
@@ -67,8 +66,8 @@ func Build(dir string) (string, error) {
 // diskTypes and racks are given out in turn.
 var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 
-// Patience is for what must come, on a machine that is slow: processes may have to wait
-// for seconds, and so may each sync of the disk.
+// Patience bounds waits for events that must happen. It is long because a slow machine can stall a process or a sync
+// for seconds.
 const Patience = 2 * time.Minute
 
 // prepare makes a cluster whose nodes have addresses and do not run yet.
@@ -145,7 +144,7 @@ func (c *Cluster) Add() (*Node, error) {
 	return n, n.Start()
 }
 
-// Move gives nodes that do not run addresses that none has had.
+// Move gives stopped nodes new addresses.
 func Move(nodes ...*Node) error {
 	ports, err := FreePorts(2 * len(nodes))
 	if err != nil {
@@ -161,7 +160,7 @@ func Move(nodes ...*Node) error {
 	return nil
 }
 
-// All are Nodes and those that were added.
+// All returns Nodes and the nodes from Add.
 func (c *Cluster) All() []*Node { return slices.Concat(c.Nodes, c.later) }
 
 // FreePorts asks the system for ports that nobody listens on right now.
@@ -251,7 +250,7 @@ func (c *Cluster) formed() error {
 // Get reads a JSON document of the API from a node.
 func (c *Cluster) Get(n *Node, path string, into any) error { return c.get(c.client, n, path, into) }
 
-// Soon is Get, again and again until there is an answer: a new master may just come.
+// Soon retries Get until it succeeds, for example across an election.
 func (c *Cluster) Soon(n *Node, path string, into any) (err error) {
 	Until(Patience, func() bool {
 		err = c.Get(n, path, into)
@@ -272,7 +271,7 @@ func (c *Cluster) get(client *http.Client, n *Node, path string, into any) error
 	return json.NewDecoder(resp.Body).Decode(into)
 }
 
-// Until looks ten times a second until it is so, or the time is over.
+// Until polls a condition ten times a second, and reports whether it became true in time.
 func Until(within time.Duration, so func() bool) bool {
 	for deadline := time.Now().Add(within); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		if so() {
@@ -319,7 +318,7 @@ func (c *Cluster) once(n *Node, method, path string, header http.Header, body st
 	return resp.StatusCode, json.Unmarshal(answer, into)
 }
 
-// Master is the node that the others call master, asked of each until one knows.
+// Master polls the nodes until one names a running master, and returns that master.
 func (c *Cluster) Master(ctx context.Context) (*Node, error) {
 	for {
 		for _, n := range c.Nodes {
@@ -346,7 +345,7 @@ func (c *Cluster) Master(ctx context.Context) (*Node, error) {
 	}
 }
 
-// Logs is the end of every node's log, for a failure.
+// Logs returns the end of every node's log, for a failure report.
 func (c *Cluster) Logs(lines int) string {
 	var b strings.Builder
 	for _, n := range c.All() {

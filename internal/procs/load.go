@@ -21,7 +21,7 @@ import (
 // a failure.
 type Load struct {
 	cluster *Cluster
-	nodes   []*Node // that are asked
+	nodes   []*Node // targets of the requests
 	seed    uint64
 	others  uint64 // loads that were started beside it
 	writers []*writer
@@ -30,14 +30,14 @@ type Load struct {
 
 	Acknowledged atomic.Int64
 	mu           sync.Mutex
-	mark, first  time.Time // of FirstAck: requests sent after mark; the first one's answer
+	mark, first  time.Time // time of Mark, and of the first acknowledgement after it
 	failures     []string
 	slowest      time.Duration
 	slowestAt    string
 	versions     *versions
 }
 
-// versions are those of acknowledged puts: each is one place in the log.
+// versions records the versions of acknowledged puts, which must be unique.
 type versions struct {
 	mu    sync.Mutex
 	given map[uint64]string // to which key
@@ -53,14 +53,14 @@ type writer struct {
 	puts   int
 }
 
-// file is what a writer knows of one of its paths.
+// file is the expected state of one of a writer's paths.
 type file struct {
 	path    string
 	content []byte // nil: absent
 }
 
-// loadPrefixes are of tiers 1, 2, 1 and 3: what is lost of tier 3 with a killed
-// process is nothing, for the page cache survives it.
+// loadPrefixes belong to tiers 1, 2, 1 and 3. Even tier 3 loses nothing when a process is killed, because the page
+// cache survives.
 var loadPrefixes = [...]string{"/models", "/sessions", "/datasets", "/cache"}
 
 // StartLoad starts n writers that use every tier.
@@ -75,8 +75,8 @@ func StartLoadIn(c *Cluster, n int, seed uint64, prefixes ...string) *Load {
 	return l
 }
 
-// Through starts n more writers, with paths of their own, that ask only these nodes.
-// What both loads were given must fit together.
+// Through starts n more writers, with paths of their own, that ask only these nodes. Versions must be unique across
+// both loads.
 func (l *Load) Through(nodes []*Node, n int) *Load {
 	l.others++
 	beside := &Load{cluster: l.cluster, nodes: nodes, seed: l.seed + l.others, versions: l.versions}
@@ -97,7 +97,7 @@ func (l *Load) begin(n int, prefixes []string) {
 	}
 }
 
-// Stop ends the load, each writer after the request it is at.
+// Stop ends the load, each writer after its current request.
 func (l *Load) Stop() {
 	l.stop()
 	l.wg.Wait()
@@ -106,7 +106,7 @@ func (l *Load) Stop() {
 // For lets the load go on for d.
 func (l *Load) For(d time.Duration) { time.Sleep(d) }
 
-// Failures lists what was refused or answered wrongly.
+// Failures lists the requests that were refused or answered wrongly.
 func (l *Load) Failures() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,7 +120,7 @@ func (l *Load) Slowest() time.Duration {
 	return l.slowest
 }
 
-// SlowestWhat says which request that was.
+// SlowestWhat describes the slowest request.
 func (l *Load) SlowestWhat() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -183,7 +183,7 @@ func (w *writer) body() []byte {
 // queuedFor is less than a gateway keeps a write while there is no master.
 const queuedFor = 25 * time.Second
 
-// errStopping: the node ends by itself, as one does that starts again under another Raft id, and has not done anything.
+// errStopping means that the node did nothing because it is stopping, for example to restart under a new Raft id.
 var errStopping = errors.New("the node is stopping")
 
 // do sends one request until it is answered.
@@ -199,15 +199,14 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 		}
 		sent := time.Now()
 		status, answer, err := w.send(n, method, f.path, body, key)
-		// It stood in the queue as long as a write may: on a machine that is slow the new
-		// master is still on its way.
+		// The write timed out in the gateway's queue. On a slow machine an election can take that long.
 		late := status == http.StatusServiceUnavailable && time.Since(sent) > queuedFor
 		if err == nil && status == http.StatusServiceUnavailable && strings.Contains(answer, "is stopping; ask another node") {
 			err = errStopping
 		}
 		if (err != nil || late) && method == http.MethodDelete {
-			// A delete has no key: the one without an answer may take effect at any later
-			// time, so nothing can be said of this path any more.
+			// A delete has no idempotency key, so an unanswered one may take effect at any later time. Stop using this
+			// path.
 			f.path += "x"
 			return true
 		}
@@ -246,8 +245,7 @@ func (l *Load) note(began, sent time.Time, ok bool, what string) {
 	}
 }
 
-// noteVersion checks that no two writes were given the same place in the log: then
-// two masters would have acknowledged them.
+// noteVersion checks that no two writes got the same version, which would mean that two masters acknowledged writes.
 func (l *Load) noteVersion(n *Node, path, key, answer string) {
 	var row struct{ Version uint64 }
 	if err := json.Unmarshal([]byte(answer), &row); err != nil || row.Version == 0 {
@@ -280,7 +278,7 @@ func (w *writer) send(n *Node, method, path string, body []byte, key string) (in
 	return resp.StatusCode, string(answer), err
 }
 
-// Verify reads every path through every node: what was acknowledged must be there.
+// Verify reads every path through every node, and compares it with the acknowledged state.
 func (l *Load) Verify() error {
 	for _, w := range l.writers {
 		for _, f := range w.files {
@@ -294,7 +292,7 @@ func (l *Load) Verify() error {
 	return nil
 }
 
-// verify looks at one path, again when its only copy cannot be read at the moment.
+// verify checks one path. It retries while the file's only copy is unreadable.
 func (w *writer) verify(n *Node, f *file) (err error) {
 	Until(Patience, func() bool {
 		var again bool

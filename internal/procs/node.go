@@ -16,16 +16,16 @@ import (
 	"time"
 )
 
-// Node is one server process, or the place where it ran and will run again.
+// Node is one server, running or stopped.
 type Node struct {
 	cluster *Cluster
 	number  int
 	dir     string
 	HTTP    string // host:port
 	RPC     string
-	Join    *Node  // whom --join names; nil: the first node, or nobody for that one
+	Join    *Node  // target of --join; nil means the first node
 	JoinAll bool   // --join names all other nodes
-	Binary  string // that it runs from its next start on; empty: the cluster's
+	Binary  string // program for the next start; empty: the cluster's
 
 	mu    sync.Mutex
 	cmd   *exec.Cmd
@@ -42,7 +42,7 @@ func (n *Node) String() string { return fmt.Sprintf("node-%d", n.number) }
 // URL is the base of the node's API.
 func (n *Node) URL() string { return n.Server() + "/api/v1/storage" }
 
-// Server is the URL that verbs take.
+// Server returns the URL for --server.
 func (n *Node) Server() string { return n.cluster.opt.scheme() + "://" + n.HTTP }
 
 func (n *Node) logName() string { return filepath.Join(n.cluster.opt.Dir, n.String()+".log") }
@@ -203,7 +203,7 @@ func (n *Node) WaitEnd(within time.Duration) (int, error) {
 	return n.cmd.ProcessState.ExitCode(), nil
 }
 
-// signal sends one to the process, if it lives.
+// signal signals the process if it is running.
 func (n *Node) signal(s syscall.Signal) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

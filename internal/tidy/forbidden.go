@@ -68,7 +68,7 @@ func forbid(name string) func(*Tree) []Violation {
 	}
 }
 
-// uses finds what b refuses in f.
+// uses finds the uses in f of names that b bans.
 func (t *Tree) uses(f *file, b ban) []Violation {
 	var found []Violation
 	if f.imports["."] == b.pkg {
@@ -97,7 +97,7 @@ func checkGoStatements(t *Tree) []Violation {
 	})
 }
 
-// checkFutures refuses protoactor's futures, which block the one who waits.
+// checkFutures refuses protoactor's futures, which block the caller.
 func checkFutures(t *Tree) []Violation {
 	const instead = "an actor never waits; request, keep the request id in a map, and handle the reply"
 	return t.confinedNodes(func(f *file, n ast.Node) string {
@@ -119,7 +119,7 @@ func checkFutures(t *Tree) []Violation {
 	})
 }
 
-// confinedNodes asks judge about every node of confined, non-test files.
+// confinedNodes calls judge for every node of confined, non-test files.
 func (t *Tree) confinedNodes(judge func(*file, ast.Node) string) []Violation {
 	var found []Violation
 	for _, f := range t.files {

@@ -127,7 +127,7 @@ func checkSleeps(t *Tree) []Violation {
 	})
 }
 
-// testCalls asks judge about every call in test files.
+// testCalls calls judge for every call in test files.
 func (t *Tree) testCalls(judge func(*file, *ast.CallExpr) string) []Violation {
 	var found []Violation
 	for _, f := range t.files {

@@ -21,7 +21,7 @@ var (
 	allActors = []string{"cluster", "messages", "store", "actors"}
 	protoOnly = []string{"google.golang.org/protobuf", "github.com/cespare/xxhash"}
 	frameless = []string{"github.com/asynkron/protoactor-go"}
-	// belowStore is what every package that writes files stands on.
+	// belowStore lists the imports allowed to every package that writes files.
 	belowStore = []string{"cluster/model", "store/vfs", "store/internal/files"}
 )
 
@@ -102,14 +102,14 @@ func matches(dir, pattern string) bool {
 	return under(dir, pattern)
 }
 
-// checkImports holds every import against the table.
+// checkImports checks every import against the table.
 func checkImports(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.files {
 		l, known := layerOf(f.dir)
 		if !known {
 			if t.files[t.packages[f.dir][0]] != f {
-				continue // said once a package
+				continue // report each package once
 			}
 			found = append(found, Violation{
 				Path: f.path, Line: 1,
@@ -127,7 +127,7 @@ func checkImports(t *Tree) []Violation {
 	return found
 }
 
-// judgeImport says what is wrong with one import, or nothing.
+// judgeImport returns why an import is not allowed, or "".
 func (t *Tree) judgeImport(f *file, l layer, target string) string {
 	inner, ours := strings.CutPrefix(target, module+"/")
 	if !ours {
@@ -164,8 +164,8 @@ func isComposition(dir string) bool {
 	return dir == "actors" || under(dir, "actors/simtest") || under(dir, "actors/edge")
 }
 
-// judgeOutside says what is wrong with an import from outside the module. Tests
-// may use any library, but no test brings a framework into a layer without it.
+// judgeOutside says what is wrong with an import from outside the module. Tests may use any library, but not one in
+// their layer's never list.
 func judgeOutside(f *file, l layer, target string) string {
 	if !strings.Contains(strings.SplitN(target, "/", 2)[0], ".") {
 		return "" // standard library

@@ -5,14 +5,14 @@ import (
 	"go/ast"
 )
 
-// Limits on size, in lines. What is generated has none.
+// Limits on size, in lines. Generated files are exempt.
 const (
 	maxFileLines         = 400
 	maxFunctionLines     = 80
 	maxTestFunctionLines = 120 // tables of cases not counted
 )
 
-// checkFileLengths keeps a file to one idea.
+// checkFileLengths reports files longer than maxFileLines.
 func checkFileLengths(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.files {
@@ -26,7 +26,7 @@ func checkFileLengths(t *Tree) []Violation {
 	return found
 }
 
-// checkFunctionLengths keeps a function in the head.
+// checkFunctionLengths reports functions that exceed their line limit.
 func checkFunctionLengths(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.files {

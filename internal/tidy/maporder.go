@@ -11,9 +11,8 @@ import (
 // sends are the calls whose order another actor, the disk or the log can see.
 const sends = "Send Request RequestWithCustomSender Reply Respond Forward Spawn SpawnNamed SpawnRoot Stop Watch Offload After Propose Append"
 
-// checkMapOrder refuses to let the random order of a map reach the outside: a
-// range over a map whose body sends (itself or through functions of its
-// package) or collects into a slice, in a function that sorts nothing.
+// checkMapOrder keeps random map order from becoming visible. It reports a range over a map whose body sends (itself or
+// through functions of its package) or collects into a slice, in a function that sorts nothing.
 func checkMapOrder(t *Tree) []Violation {
 	var found []Violation
 	types := &typed{tree: t, done: make(map[string]*types.Package)}
@@ -26,9 +25,8 @@ func checkMapOrder(t *Tree) []Violation {
 	return found
 }
 
-// typed type-checks packages of the tree against each other. Everything from
-// outside the module is an empty package and what uses it has an unknown type,
-// so nothing needs to be built; map types of our own are all known.
+// typed type-checks packages of the tree against each other. Outside packages are treated as empty, so nothing needs to
+// be built. The module's own map types are still known.
 type typed struct {
 	tree *Tree
 	done map[string]*types.Package
@@ -101,7 +99,7 @@ type orderJudge struct {
 	sending map[*ast.FuncDecl]bool // memo; false while it is being worked out
 }
 
-// function finds the ranges over maps in fn whose order gets out.
+// function finds the ranges over maps in fn whose order becomes visible.
 func (j *orderJudge) function(f *file, fn *ast.FuncDecl) []Violation {
 	var found []Violation
 	ast.Inspect(fn.Body, func(n ast.Node) bool {

@@ -8,7 +8,7 @@ import (
 // Violation is one place that breaks a rule.
 type Violation struct {
 	Path string // relative to the root
-	Line int    // 1 for what concerns the whole file
+	Line int    // 1 for the whole file
 	Rule string // name in the table of rules
 	Text string // what is wrong and what to do instead
 }
@@ -18,13 +18,13 @@ func (v Violation) String() string {
 	return fmt.Sprintf("%s:%d: %s: %s", v.Path, v.Line, v.Rule, v.Text)
 }
 
-// rule is one thing the house insists on.
+// rule is one named check.
 type rule struct {
 	name  string
 	check func(t *Tree) []Violation
 }
 
-// rules lists all of them. A name is what exceptions and reports call it by.
+// rules lists all checks. Exceptions and reports refer to them by name.
 var rules = []rule{
 	{"imports", checkImports},
 	{"clock", forbid("clock")},

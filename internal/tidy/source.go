@@ -124,7 +124,7 @@ func isMajorVersion(name string) bool {
 // line is the line of a position in its file.
 func (t *Tree) line(pos token.Pos) int { return t.fset.Position(pos).Line }
 
-// sorted directories that hold Go files.
+// dirs returns the directories that hold Go files, sorted.
 func (t *Tree) dirs() []string {
 	dirs := make([]string, 0, len(t.packages))
 	for dir := range t.packages {

@@ -20,8 +20,7 @@ const (
 	KeepRefused  = 1 // and of refusals
 )
 
-// maxDetailBytes bounds what a line says: a file that cannot be used may have something
-// wrong in each of ten thousand places.
+// maxDetailBytes limits the detail of a line. An invalid file can have thousands of errors.
 const maxDetailBytes = 4 << 10
 
 const (
@@ -30,23 +29,23 @@ const (
 	refusedName = "refused.log"
 )
 
-// sumEvery is how often it is seen whether a Window of refusals is over.
+// sumEvery is how often Run checks for refusal windows that have ended.
 const sumEvery = 5 * time.Second
 
-// Log is the audit log of one node. It is for any goroutine.
+// Log is the audit log of one node. It is safe for concurrent use.
 type Log struct {
 	series              // of actions
 	refused  series     // of other refusals
-	node     string     // whose it is
-	counting sync.Mutex // of what follows; nothing is written under it
-	strange  refusals   // of callers that nobody knows
+	node     string     // node id
+	counting sync.Mutex // guards the fields below; never held during I/O
+	strange  refusals   // of unknown callers
 	known    refusals   // of known tokens
 	pending  []httpapi.Action
 	wake     chan struct{} // something is pending
 }
 
-// Open opens the log below a node's data directory. When it cannot be opened that is told
-// like a line that cannot be written, and tried again with the next one.
+// Open opens the log below a node's data directory. A failure is reported like a failed write, and the next line tries
+// again.
 func Open(dataDir, node string, log *slog.Logger) *Log {
 	dir := filepath.Join(dataDir, dirName)
 	l := &Log{
@@ -54,12 +53,12 @@ func Open(dataDir, node string, log *slog.Logger) *Log {
 		refused: series{dir: dir, name: refusedName, keep: KeepRefused, what: "refused requests", log: log, maxFileBytes: MaxFileBytes},
 		node:    node, wake: make(chan struct{}, 1),
 	}
-	l.begin() // the other one with its first line: without tokens nobody is refused
+	l.begin() // refused.log is opened with its first line; without tokens there is none
 	return l
 }
 
-// Write appends one action before it returns. One that was refused for the role of its
-// token, and comes again within the Window, is only counted.
+// Write appends one action before it returns. A permission_denied action that repeats within the Window is only
+// counted.
 func (l *Log) Write(a httpapi.Action) {
 	a.Node = l.node
 	if len(a.Detail) > maxDetailBytes {
@@ -71,8 +70,8 @@ func (l *Log) Write(a httpapi.Action) {
 	l.write(a)
 }
 
-// Refuse takes a refusal that is no management action of a known token. It does not wait
-// for the disk: who is refused could otherwise keep requests waiting while it hangs.
+// Refuse records a refusal other than a management action by a known token. It does not wait for the disk, so refused
+// callers cannot pile up requests while the disk hangs.
 func (l *Log) Refuse(a httpapi.Action) {
 	a.Node = l.node
 	rows := &l.strange
@@ -99,7 +98,7 @@ func (l *Log) count(rows *refusals, a *httpapi.Action) (tell bool) {
 	return tell
 }
 
-// Run writes what Refuse was told until ctx ends.
+// Run writes the refusals from Refuse until ctx ends.
 func (l *Log) Run(ctx context.Context, now func() time.Time) {
 	tick := time.NewTicker(sumEvery)
 	defer tick.Stop()
@@ -130,10 +129,10 @@ func (l *Log) tell(sums func(*refusals) []httpapi.Action) {
 	}
 }
 
-// Warnings says that lines are missing from the log.
+// Warnings returns a warning for each file that cannot be written.
 func (l *Log) Warnings() []string { return append(l.warnings(), l.refused.warnings()...) }
 
-// Close writes what is still counted, and closes the files.
+// Close writes the remaining counts, and closes the files.
 func (l *Log) Close() error {
 	l.tell((*refusals).rest)
 	return errors.Join(l.close(), l.refused.close())

@@ -13,14 +13,14 @@ import (
 	"tiercel/httpapi"
 )
 
-// Filter says which lines are wanted; a field that is empty says nothing.
+// Filter selects lines. An empty field matches all.
 type Filter struct {
 	Since   time.Time
-	Action  string // is in Asked(line), in whatever case
+	Action  string // substring of Asked(line), ignoring case
 	Outcome string
 }
 
-// wants reports whether a line is.
+// wants reports whether a line matches.
 func (f *Filter) wants(a *httpapi.Action) bool {
 	newest := a.At
 	if a.Until.After(newest) {
@@ -33,8 +33,8 @@ func (f *Filter) wants(a *httpapi.Action) bool {
 // basePath begins every route of the API, and is of no interest.
 const basePath = "/api/v1/storage"
 
-// Asked says in one line what was to be done: "POST /cluster/scrub". Of a refusal that is
-// the route, of a node's own action its name and what it is about.
+// Asked describes the action in one line: "POST /cluster/scrub". For a refusal it gives the route; for a node's own
+// action, its name and subject.
 func Asked(a *httpapi.Action) string {
 	what := strings.TrimPrefix(a.Route, basePath)
 	switch {
@@ -50,25 +50,24 @@ func Asked(a *httpapi.Action) string {
 
 // Report is what Survey found.
 type Report struct {
-	Lines      int64 // that are wanted
-	Shown      int64 // of those, the newest
-	Unreadable int64 // lines that are none of ours
+	Lines      int64 // lines that match
+	Shown      int64 // how many of the newest are shown
+	Unreadable int64 // lines that cannot be parsed
 	Torn       int64 // files whose last line is not whole: a crash, or it is being written
-	Nodes      int   // in the lines that are wanted: none, one, or more than one (2)
+	Nodes      int   // nodes in the matching lines: 0, 1, or 2 for several
 }
 
-// Reader reads audit logs, of as many nodes as there are, in the order of time. Whatever
-// they hold, it keeps no more of them than a line for each.
+// Reader merges the audit logs of any number of nodes in time order. It holds one parsed line per log.
 type Reader struct {
 	streams []*stream
 	dirs    []fs.FileInfo // that were opened, each once
 }
 
-// Dirs is how many directories are read. One that was named twice is one.
+// Dirs returns the number of distinct directories.
 func (r *Reader) Dirs() int { return len(r.dirs) }
 
-// OpenReader opens the logs of data directories, and single files. Who writes to them
-// need not be stopped: what is written later is not read.
+// OpenReader opens the logs of data directories, and single files. The nodes may keep running; lines written later are
+// not read.
 func OpenReader(dataDirs, files []string) (r *Reader, err error) {
 	r = &Reader{}
 	defer func() {
@@ -110,8 +109,7 @@ func (r *Reader) addDir(dir string) error {
 	}{{fileName, Keep}, {refusedName, KeepRefused}} {
 		s := &stream{}
 		r.streams = append(r.streams, s)
-		// The newest first: a file that becomes the next older one meanwhile is then met
-		// twice, never missed.
+		// Open the newest first, so that a concurrent rotation can repeat a file but not hide one.
 		for n := 0; n <= one.keep; n++ {
 			err := s.add(filepath.Join(within, numbered(one.name, n)))
 			if errors.Is(err, fs.ErrNotExist) {
@@ -130,8 +128,7 @@ func (r *Reader) addDir(dir string) error {
 	return nil
 }
 
-// Survey reads everything once, and says how many lines f wants and which of them are the
-// newest; most <= 0: all.
+// Survey counts the lines that match f. It selects the newest most of them for Show, or all if most <= 0.
 func (r *Reader) Survey(f Filter, most int64) (Report, error) {
 	var report Report
 	node := ""

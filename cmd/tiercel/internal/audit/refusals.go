@@ -10,11 +10,10 @@ import (
 	"tiercel/httpapi"
 )
 
-// Limits of what is written about refusals: a row has one line when it begins, and one
-// more a Window for as long as what it stands for goes on.
+// Limits on refusal lines. Each kind of refusal gets one line at first, and one more per Window while it continues.
 const (
 	Window  = time.Minute
-	MaxRows = 256 // each of callers that nobody knows, and of known tokens
+	MaxRows = 256 // for unknown callers and for known tokens, each
 )
 
 // refusals sums up refused requests. It has no clock, and no lock.
@@ -27,22 +26,21 @@ type refusals struct {
 	rows map[kind]*row
 }
 
-// kind is what makes two refusals alike. Without a known token the route is not part of it,
-// or one caller could fill the table with all of them, but why it was refused is: behind a
-// proxy a probe without a token would hide one that was revoked. With a known token why may
-// name what the request did.
+// kind is the key by which refusals are grouped. For an unknown caller it omits the route, so that one caller cannot
+// fill the table, and includes the reason, so that probes without a token do not hide a revoked token behind the same
+// proxy. For a known token it omits the reason, which can vary by request.
 type kind struct{ from, name, outcome, method, route, why string }
 
-// row is what is known of a kind.
+// row counts the refusals of one kind.
 type row struct {
 	first       httpapi.Action
 	since       time.Time // when its Window began
-	repeated    int64     // behind the line that told of it last
-	begins, end time.Time // of those
+	repeated    int64     // refusals since the last line
+	begins, end time.Time // times of the first and last of them
 }
 
-// note counts a refusal, and reports whether it has a line of its own. What the table has
-// no room for is summed up by its outcome alone, as others.
+// note counts a refusal, and reports whether it has a line of its own. When the table is full, new kinds are grouped by
+// outcome alone.
 func (r *refusals) note(a *httpapi.Action) (tell bool) {
 	if r.rows == nil {
 		r.rows = map[kind]*row{}
@@ -69,13 +67,13 @@ func (r *refusals) note(a *httpapi.Action) (tell bool) {
 	return false
 }
 
-// over returns the lines of the windows that have ended by now, oldest first, and begins
-// the next ones. What did not come again is forgotten.
+// over returns the lines of the windows that have ended by now, oldest first, and begins the next ones. Kinds that did
+// not repeat are forgotten.
 func (r *refusals) over(now time.Time) []httpapi.Action {
 	return r.sum(func(w *row) bool { return now.Sub(w.since) >= Window }, now)
 }
 
-// rest is over for the end of the log.
+// rest returns the lines of all windows, for closing the log.
 func (r *refusals) rest() []httpapi.Action {
 	return r.sum(func(*row) bool { return true }, time.Time{})
 }
@@ -90,7 +88,7 @@ func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []httpapi.Act
 			continue
 		}
 		a := w.first
-		a.RequestID, a.Subject, a.Body = "", "", "" // of the first alone
+		a.RequestID, a.Subject, a.Body = "", "", "" // these describe only the first refusal
 		a.At, a.Until, a.Repeated = w.begins, w.end, w.repeated
 		out = append(out, a)
 		w.repeated, w.since = 0, next
@@ -111,8 +109,8 @@ func kindOf(a *httpapi.Action) kind {
 	return k
 }
 
-// addressOf is whom a caller counts as: an IPv4 address, or an IPv6 /64, which one machine
-// may have all of.
+// addressOf returns the address by which a caller is grouped: its IPv4 address, or its IPv6 /64, since one machine may
+// own a whole /64.
 func addressOf(remote string) string {
 	host, _, err := net.SplitHostPort(remote)
 	if err != nil {

@@ -14,12 +14,11 @@ import (
 	"tiercel/httpapi"
 )
 
-// series is a file that lines are appended to, and the full ones before it. It is for any
-// goroutine.
+// series is a log file with its rotated predecessors. It is safe for concurrent use.
 type series struct {
 	dir, name    string
 	keep         int    // full files beside the one that is written
-	what         string // that it keeps, for people
+	what         string // describes its content in messages
 	log          *slog.Logger
 	maxFileBytes int64
 
@@ -27,13 +26,11 @@ type series struct {
 	file  *os.File // nil after a failure: it is opened again
 	bytes int64
 
-	// failing is why the newest line was not written; nil: it was. Who asks for it does not
-	// wait for a disk that hangs.
+	// failing is the error of the last write, or nil. It is atomic so that readers do not wait for a hung disk.
 	failing atomic.Pointer[string]
 }
 
-// begin opens the file for the first time. When that fails it is told like a line that
-// cannot be written, and tried again with the next one.
+// begin opens the file for the first time. A failure is reported like a failed write, and the next line tries again.
 func (s *series) begin() {
 	if err := s.open(); err != nil {
 		s.fail(err)
@@ -61,7 +58,7 @@ func (s *series) open() error {
 	return nil
 }
 
-// endTornLine keeps the next line whole after one that a crash cut short.
+// endTornLine appends a newline if a crash cut the last line short.
 func (s *series) endTornLine() error {
 	if s.bytes == 0 {
 		return nil
@@ -101,8 +98,7 @@ func (s *series) fail(err error) {
 	s.failing.Store(&text)
 }
 
-// gone reports whether the file that is written has no longer its name: somebody moved or
-// removed it, and what is written to it nobody will find.
+// gone reports whether the open file was moved or removed.
 func (s *series) gone() bool {
 	named, err := os.Stat(filepath.Join(s.dir, s.name))
 	if err != nil {
@@ -114,7 +110,7 @@ func (s *series) gone() bool {
 
 func (s *series) append(line []byte) error {
 	if s.file != nil && s.gone() {
-		_ = s.file.Close() // what it has is synced
+		_ = s.file.Close() // already synced
 		s.file = nil
 	}
 	if s.file != nil && s.bytes > 0 && s.bytes+int64(len(line)) > s.maxFileBytes {
@@ -159,7 +155,7 @@ func numbered(name string, n int) string {
 	return fmt.Sprintf("%s.%d", name, n)
 }
 
-// warnings says that lines are missing from the file.
+// warnings returns a warning if the last write failed.
 func (s *series) warnings() []string {
 	if why := s.failing.Load(); why != nil {
 		return []string{s.what + " are not written to the audit log, only to this node's own log: " + *why}

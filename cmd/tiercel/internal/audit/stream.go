@@ -12,13 +12,13 @@ import (
 	"tiercel/httpapi"
 )
 
-// maxLineBytes bounds a line: whatever a request may have in it, escaped, fits.
+// maxLineBytes limits a line. It is large enough for any request, even when escaped.
 const maxLineBytes = 256 << 10
 
 // stream reads the files of one series, the oldest first.
 type stream struct {
 	files []opened // the newest first
-	at    int      // file that is read; -1: all were
+	at    int      // index of the current file; -1 at the end
 	in    *bufio.Reader
 
 	line httpapi.Action // the next one, if there is more
@@ -27,14 +27,14 @@ type stream struct {
 	unreadable, torn int64
 }
 
-// opened is a file, and how long it was then.
+// opened is a file and its size when it was opened.
 type opened struct {
 	file  *os.File
 	bytes int64
 	info  os.FileInfo
 }
 
-// add opens the next older file. One that is open already is the same by another name.
+// add opens the next older file. It skips a file that is already open under another name.
 func (s *stream) add(path string) error {
 	const op = "read the audit log"
 	f, err := os.Open(path)
@@ -83,7 +83,7 @@ func (s *stream) older() {
 	}
 }
 
-// next reads the next line that is one of ours.
+// next reads the next valid line.
 func (s *stream) next() error {
 	for s.at >= 0 {
 		text, err := s.in.ReadSlice('\n')

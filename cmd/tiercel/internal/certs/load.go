@@ -13,14 +13,14 @@ import (
 	"tiercel/cluster/model"
 )
 
-// warnBefore is how long before its end a certificate is warned of.
+// warnBefore is how long before a certificate expires the warnings start.
 const warnBefore = 21 * 24 * time.Hour
 
-// Files says where the certificates of a node are. Without CA there is none for other
-// nodes, only one for HTTP.
+// Files says where the certificates of a node are. Without CA, the certificate is used only for HTTP, not between
+// nodes.
 type Files struct {
 	Cert, Key, CA string
-	// Clients: those of HTTP show a certificate of CA, too.
+	// Clients requires HTTP clients to present a certificate signed by CA.
 	Clients bool
 }
 
@@ -35,7 +35,7 @@ type loaded struct {
 	roots *x509.CertPool // nil without CA
 }
 
-// Live holds what was last read and could be used. It is for any goroutine.
+// Live holds the last valid certificates. It is safe for concurrent use.
 type Live struct {
 	files   Files
 	now     func() time.Time
@@ -54,7 +54,7 @@ func Open(files Files, now func() time.Time) (*Live, error) {
 	return l, nil
 }
 
-// Reload reads the files again. On an error what was in force stays.
+// Reload reads the files again. On an error the old certificates stay in use.
 func (l *Live) Reload() error {
 	read, problems := load(l.files, l.now())
 	if len(problems) > 0 {
@@ -68,7 +68,7 @@ func (l *Live) Reload() error {
 	return nil
 }
 
-// Warnings says what an operator should know of the certificates in force.
+// Warnings reports a failed reload, a world-readable key, and a certificate near or past its expiry.
 func (l *Live) Warnings() []string {
 	var out []string
 	if p := l.problem.Load(); p != nil {
@@ -129,7 +129,7 @@ func Authorities(path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// check finds out now what the other nodes would say of the certificate.
+// check verifies the certificate as other nodes would.
 func (l *loaded) check(files Files, now time.Time) (problems []error) {
 	leaf := l.cert.Leaf
 	if now.After(leaf.NotAfter) || now.Before(leaf.NotBefore) {
@@ -175,8 +175,8 @@ func verifyNode(state tls.ConnectionState) error {
 	return checkMark(state.PeerCertificates[0])
 }
 
-// HTTP is for the API: TLS 1.2 and later, with forward secrecy and authenticated
-// encryption only, and whichever certificate is in force when a client comes.
+// HTTP returns the TLS configuration of the API: TLS 1.2 and later, with forward secrecy and authenticated encryption
+// only. Each connection gets the current certificate.
 func (l *Live) HTTP() *tls.Config {
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS12,
@@ -204,8 +204,8 @@ func (l *Live) HTTP() *tls.Config {
 	return config
 }
 
-// Nodes returns the settings of connections between nodes, either way, as they are now;
-// nil without CA, and of nothing. The servers of this project are the only ones there, so TLS 1.3 it is.
+// Nodes returns a function that gives the current TLS configuration for both ends of a connection between nodes. It
+// returns nil if l is nil or has no CA. All peers are Tiercel nodes, so it requires TLS 1.3.
 func (l *Live) Nodes() func() *tls.Config {
 	if l == nil || l.files.CA == "" {
 		return nil

@@ -59,14 +59,14 @@ func InitCA(dir string, now time.Time) (Pair, error) {
 	return pair, sign(template, template, key, key, pair, false)
 }
 
-// Request is what a certificate shall say.
+// Request describes a certificate to issue.
 type Request struct {
 	Dir     string   // of the authority, and where the new files go
 	Name    string   // of its holder, and of the files
 	Names   []string // hosts and addresses of a node; none for a client
 	Days    int
-	Client  bool // for a client of the API: no node takes it for another node's
-	Replace bool // renew what is there
+	Client  bool // for an API client; not valid between nodes
+	Replace bool // overwrite existing files
 }
 
 var fileName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
@@ -87,7 +87,7 @@ func Issue(r Request, now time.Time) (Pair, error) {
 			"the authority in %s has expired at %s; make a new one in another directory with 'tiercel certs init-ca'", r.Dir, ca.NotAfter.UTC().Format(time.RFC3339))
 	}
 	if template.NotAfter.After(ca.NotAfter) {
-		template.NotAfter = ca.NotAfter // it would not be believed for longer
+		template.NotAfter = ca.NotAfter // it cannot outlive its authority
 	}
 	key, err := newKey()
 	if err != nil {
@@ -97,7 +97,7 @@ func Issue(r Request, now time.Time) (Pair, error) {
 	return pair, sign(template, ca, key, caKey, pair, r.Replace)
 }
 
-// template checks the request.
+// template validates the request and returns its certificate template.
 func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 	const op = "make a certificate"
 	switch {

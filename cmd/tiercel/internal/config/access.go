@@ -29,7 +29,7 @@ func checkAccess(s *Server) []error {
 	return append(problems, checkExposure(s)...)
 }
 
-// What is missing, and how to get it.
+// Parts of messages that name a missing protection and how to add it.
 const (
 	lacksTokens = "authentication (--auth-tokens FILE, made by 'tiercel token create')"
 	lacksTLS    = "TLS (--tls-cert and --tls-key FILE, made by 'tiercel certs init-ca' and 'tiercel certs node')"
@@ -68,8 +68,7 @@ func checkExposure(s *Server) []error {
 	return problems
 }
 
-// Warnings are what an operator should know of who may speak to the node, as long as it
-// runs with these settings.
+// Warnings returns warnings about listeners that these settings leave unprotected.
 func (s *Server) Warnings() []string {
 	var out []string
 	if missing := s.Exposed(); s.Insecure && missing != "" {
@@ -82,7 +81,7 @@ func (s *Server) Warnings() []string {
 	return out
 }
 
-// Exposed names what --insecure leaves out on a listener that other machines reach; empty: nothing.
+// Exposed describes the protections missing from listeners beyond loopback, or returns "".
 func (s *Server) Exposed() string {
 	bare := *s
 	bare.Insecure = false

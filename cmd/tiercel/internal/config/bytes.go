@@ -17,9 +17,8 @@ var byteUnits = []struct {
 	{"B", 1}, {"", 1},
 }
 
-// ParseBytes reads a size such as 1048576, 10GiB, 1.5TB or "64 MiB". KiB, MiB
-// and so on are powers of 1024; kB, MB and so on powers of 1000; case does not
-// matter. A bare K or M is refused, because people mean both by it.
+// ParseBytes reads a size such as 1048576, 10GiB, 1.5TB or "64 MiB". KiB, MiB and so on are powers of 1024; kB, MB and
+// so on powers of 1000; case does not matter. A bare K or M is refused, because it is ambiguous.
 func ParseBytes(text string) (int64, error) {
 	upper := strings.ToUpper(strings.TrimSpace(text))
 	for _, u := range byteUnits {

@@ -37,7 +37,7 @@ func parseServices(dst *[]string, v string) error {
 	return nil
 }
 
-// discoveryName is what every service takes: a Kubernetes label is the strictest.
+// discoveryName matches names that all discovery services accept. Kubernetes labels are the strictest.
 var discoveryName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 func parseName(dst *string, v string) error {

@@ -16,13 +16,13 @@ type Effective struct {
 	Source string `json:"source"` // --name, TIERCEL_NAME, the path of the file, or default
 }
 
-// Explain lists every setting with its value and where that comes from, in the
-// order of the flags. What Load would refuse is in the error, all of it.
+// Explain lists every setting with its value and where that comes from, in the order of the flags. It returns the same
+// errors as Load.
 func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 	if _, err := Load(flags, environ); err != nil {
 		return nil, err
 	}
-	layers, _ := loadLayers(flags, environ) // Load has judged them
+	layers, _ := loadLayers(flags, environ) // Load has reported any problems
 	out := make([]Effective, 0, len(settings))
 	for _, set := range settings {
 		value, where := set.find(layers)
@@ -31,8 +31,8 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 	return out, nil
 }
 
-// WithFlagError is everything wrong with a command line on which parsing of the
-// flags has failed with err: the rest is not kept back for the next attempt.
+// WithFlagError combines err, from parsing the flags, with all other configuration problems, so that the user sees them
+// at once.
 func WithFlagError(err error, flags *pflag.FlagSet, environ []string) error {
 	_, more := Load(flags, environ)
 	var others Problems
@@ -42,8 +42,7 @@ func WithFlagError(err error, flags *pflag.FlagSet, environ []string) error {
 	return append(Problems{err}, others...)
 }
 
-// UnknownVariables are those of environ that look like a slip in the name of a
-// variable of the client verbs. Others may be meant for something else.
+// UnknownVariables returns an error for variables that look like typos of the client's variables. Others are ignored.
 func UnknownVariables(environ []string) error {
 	verbs := make([]string, 0, len(verbVariables))
 	for name := range verbVariables {

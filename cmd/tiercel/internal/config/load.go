@@ -63,9 +63,8 @@ type layer struct {
 	source func(key string) string
 }
 
-// Load merges flags, environ (as of os.Environ) and the file named by --config
-// or TIERCEL_CONFIG, and checks the whole. The error is Problems; the settings beside it
-// are those that could be read, for whoever has more to check.
+// Load merges flags, environ (as of os.Environ) and the file named by --config or TIERCEL_CONFIG, and checks the whole.
+// The error is Problems. Even then the valid settings are returned, for further checks.
 func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 	layers, problems := loadLayers(flags, environ)
 	var s Server
@@ -104,7 +103,7 @@ func loadLayers(flags *pflag.FlagSet, environ []string) ([]layer, Problems) {
 	return []layer{flagLayer, envLayer, fileLayer}, append(problems, found...)
 }
 
-// find is the text of a setting by the first layer that has one, and where that is.
+// find returns a setting's value and source from the first layer that has it.
 func (set *setting) find(layers []layer) (value, where string) {
 	for _, l := range layers {
 		if l.values.Exists(set.name) {
@@ -160,9 +159,8 @@ func loadEnviron(environ []string) (layer, Problems) {
 	return l, problems
 }
 
-// serviceLink matches the variables that Kubernetes sets in every pod for a
-// service whose name begins with tiercel (and the plain …_PORT=tcp://…, by its
-// value): nobody wrote them, so they are no mistake of the operator's.
+// serviceLink matches the variables that Kubernetes sets in every pod for a service whose name begins with tiercel (and
+// the plain …_PORT=tcp://…, by its value). They are not reported as unknown.
 var serviceLink = regexp.MustCompile(`_SERVICE_HOST$|_SERVICE_PORT(_|$)|_PORT_[0-9]+_(TCP|UDP|SCTP)(_|$)`)
 
 func isServiceLink(name, value string) bool {
@@ -181,7 +179,7 @@ func loadFile(path string) (layer, Problems) {
 	if err != nil {
 		return l, Problems{fmt.Errorf("config: %w", err)}
 	}
-	// Nodes, because a value is what the file says: 010 is no 8 in the name of a rack.
+	// Decode into nodes to keep the literal text: a rack named 010 must not become 8.
 	var doc yaml.Node
 	if err := yaml.Unmarshal(data, &doc); err != nil {
 		return l, Problems{fmt.Errorf("config: %s cannot be read as YAML; each line must be \"key: value\": %w", path, err)}
@@ -215,8 +213,7 @@ func loadFile(path string) (layer, Problems) {
 	return l, problems
 }
 
-// notSettings says what a document is that is no map; a file without any is one without
-// settings.
+// notSettings describes a document that is not a map. It returns "" for a map or an empty file.
 func notSettings(doc yaml.Node) string {
 	if len(doc.Content) == 0 {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Server is what `tiercel server` was asked to be, checked.
+// Server is the validated configuration of `tiercel server`.
 type Server struct {
 	DataDir   string   // not empty
 	HTTP      string   // host:port; port 0 picks a free one
@@ -31,7 +31,7 @@ type Server struct {
 	StallTimeout            time.Duration // how long a client may pause within an upload or a download
 	ShutdownDelay           time.Duration // how long the node serves on after it has reported that it is not ready
 	License                 string        // file with a signed licence; empty: none
-	Failover                bool          // voters may be more than one; counts when a cluster is founded
+	Failover                bool          // allow several voters; used only when founding
 
 	LogLevel  slog.Level
 	LogFormat string // text, json
@@ -40,14 +40,14 @@ type Server struct {
 	Access
 }
 
-// Access says who may speak to the node and how it shows who it is; each a path, empty: none.
+// Access holds the settings for authentication and TLS. An empty path means no file.
 type Access struct {
 	LinkSecrets string // tokens for other clusters
 	AuthTokens  string // bearer tokens
 	TLSCert     string // of this node, for HTTP, and with TLSCA for other nodes
 	TLSKey      string
 	TLSCA       string // authorities of the other nodes' certificates
-	TLSClients  string // none, require: a certificate of TLSCA from clients of HTTP, beside the token
+	TLSClients  string // none, or require: HTTP clients also need a certificate of TLSCA
 }
 
 // Discovery says how this node finds addresses of others, beside Join.
@@ -160,7 +160,7 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseBool(&s.Insecure, v) }},
 }
 
-// DefaultS3 is where the S3 interface listens if nobody says otherwise.
+// DefaultS3 is the default address of the S3 interface.
 const DefaultS3 = "127.0.0.1:8890"
 
 func parseS3(dst *string, v string) error {

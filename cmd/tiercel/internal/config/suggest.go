@@ -2,11 +2,11 @@ package config
 
 import "strings"
 
-// Nearest returns the candidate closest to word by edit distance, or "" when
-// none is close enough to be what was meant. Ties go to the earlier one.
+// Nearest returns the candidate closest to word by edit distance, or "" when none is close enough. Ties go to the
+// earlier one.
 func Nearest(word string, candidates []string) string {
 	normal := strings.NewReplacer("_", "-", " ", "-", ".", "-").Replace(strings.ToLower(word))
-	best, bestDistance := "", 3 // more than two slips is another word
+	best, bestDistance := "", 3 // accept at most two edits
 	if len(normal) <= 3 {
 		bestDistance = 2
 	}
@@ -38,8 +38,7 @@ func suggest(word string, candidates []string, render func(string) string) strin
 	return "; did you mean " + near + "?"
 }
 
-// editDistance is the number of slips between a and b, over bytes: a character too
-// many, one too few, a wrong one, or two in the wrong order.
+// editDistance counts the insertions, deletions, substitutions and transpositions of bytes that turn a into b.
 func editDistance(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {

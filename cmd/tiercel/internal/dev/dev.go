@@ -50,8 +50,8 @@ const (
 
 var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 
-// Run starts the cluster, says how to use it, and ends it with ctx. A node that
-// ends by itself is told of; the others go on.
+// Run starts the cluster, prints how to use it, and stops it when ctx ends. If a node exits, Run reports it and the
+// others continue.
 func Run(ctx context.Context, opt Options) error {
 	c := &cluster{opt: opt, mu: new(sync.Mutex)}
 	defer c.stop()
@@ -84,8 +84,8 @@ func (c *cluster) up(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		// The first founds the cluster; the others may come at the same time. Once it is
-		// founded none is ready before enough of them are there.
+		// A new cluster needs its founder first. In an existing cluster, no node is ready until a quorum runs, so do
+		// not wait.
 		if i == 0 && !founded {
 			if err := c.waitReady(ctx, n); err != nil {
 				return err
@@ -111,7 +111,7 @@ func (c *cluster) up(ctx context.Context) (err error) {
 	return nil
 }
 
-// cluster is what runs.
+// cluster is a running local cluster.
 type cluster struct {
 	opt     Options
 	ports   []ports
@@ -195,9 +195,9 @@ func (c *cluster) start(i int) (*node, error) {
 	}
 	cmd := exec.Command(c.opt.Binary, args...)
 	cmd.Stderr = log
-	// What the verbs of this shell show to a server is not what a server shows.
+	// The shell's TLS variables are for the client, not for servers.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "TIERCEL_TLS_") })
-	// A signal to the terminal's group is ours to pass on, in order.
+	// Use a separate process group, so that Ctrl-C reaches only this process, which then stops the nodes.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	out, err := cmd.StdoutPipe()
 	if err == nil {
@@ -299,7 +299,7 @@ func (c *cluster) s3Example(i int) string {
 	return "AWS_ACCESS_KEY_ID=tiercel AWS_SECRET_ACCESS_KEY=tiercel " + fmt.Sprintf(list, "http", address(c.ports[i].S3))
 }
 
-// stop ends every process: asked first, then by force.
+// stop sends SIGTERM to every process, and SIGKILL after stopWithin.
 func (c *cluster) stop() {
 	c.mu.Lock()
 	c.ends = true

@@ -9,7 +9,7 @@ import (
 
 func licenseFile(dir string) string { return filepath.Join(dir, "license.txt") }
 
-// writeLicense lays the licence where every node reads it at its start.
+// writeLicense writes the licence where every node reads it at its start.
 func writeLicense(opt Options) error {
 	if opt.License == "" {
 		return nil

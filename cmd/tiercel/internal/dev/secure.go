@@ -26,7 +26,7 @@ type secured struct {
 	linkSecrets string // empty: there is one site
 }
 
-// secure makes what is not there yet for n nodes.
+// secure creates any missing certificates, tokens and keys for n nodes.
 func secure(dir string, n int) (*secured, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -71,8 +71,8 @@ func (s *secured) admitS3() error {
 	return os.WriteFile(s.s3Key(), text, 0o600)
 }
 
-// admit makes the token of the person at the terminal, and lets it in. Its own file comes
-// first: what a start that was cut short has left behind, the next one finishes.
+// admit creates the user's admin token and adds it to the token file. The secret is written first, so that the next
+// start can finish an interrupted one.
 func (s *secured) admit() error {
 	const op = "start local cluster"
 	_, err := os.Stat(s.tokens)
@@ -117,12 +117,12 @@ func (s *secured) args(i int) []string {
 
 func (s *secured) ca() string { return filepath.Join(s.certs, "ca.crt") }
 
-// environment tells a shell how to be let in, and curl is the same for curl.
+// environment returns the shell commands that set the authority and the token.
 func (s *secured) environment() string {
 	return fmt.Sprintf("\n  export TIERCEL_TLS_CA=%s\n  export TIERCEL_TOKEN=$(cat %s)", s.ca(), s.admin)
 }
 
-// more says how others than the admin are let in.
+// more returns instructions for managing other tokens.
 func (s *secured) more() string {
 	return fmt.Sprintf(`
 The tokens that all nodes know are in %[1]s; make, see and revoke others:

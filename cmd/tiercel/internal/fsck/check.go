@@ -18,26 +18,25 @@ import (
 
 const op = "fsck"
 
-// Watch hears of a check while it goes on, from several goroutines.
+// Watch receives the progress of a check, from several goroutines.
 type Watch interface {
-	// Found: so many more files and bytes are to be checked.
+	// Found adds files and bytes to the total.
 	Found(files, bytes int64)
-	// Moved: so many bytes have been checked.
+	// Moved reports bytes that have been checked.
 	Moved(bytes int64)
-	// Done: one file is finished.
+	// Done reports a finished file.
 	Done()
 }
 
-// Options are the knobs of Check.
+// Options configures Check.
 type Options struct {
 	Jobs  int  // files checked at a time
 	Quick bool // leave the content unread
 	Watch Watch
 }
 
-// Check checks the data directory dir. An error means that it could not be
-// checked at all: not_found for what is no data directory, unavailable when a
-// node uses it, invalid_argument for another format version. Damage is in the
+// Check checks the data directory dir. An error means that it could not be checked at all: not_found if it is not a
+// data directory, unavailable when a node uses it, invalid_argument for another format version. Damage is in the
 // report, and so is an interruption.
 func Check(ctx context.Context, dir string, o Options) (*Report, error) {
 	info, err := os.Stat(dir)
@@ -80,7 +79,7 @@ func checkFS(ctx context.Context, below vfs.FS, o Options) (_ *Report, err error
 	return c.report, nil
 }
 
-// mustHoldData refuses a directory in which a start would begin from nothing.
+// mustHoldData returns not_found if the directory has none of a node's files.
 func mustHoldData(below vfs.FS) error {
 	names, err := below.List(".")
 	if err != nil {

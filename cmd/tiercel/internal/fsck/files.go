@@ -30,11 +30,10 @@ type oneFile struct {
 	row          *messages.FileRow
 }
 
-// own: it is the cluster's own, a piece of a checkpoint or of the journal.
+// own reports whether the file is part of the cluster's archive.
 func (f oneFile) own() bool { return f.tenant == model.SystemTenant }
 
-// checkFiles checks every file of every tenant. The walk over the catalog is
-// single; reading content is not.
+// checkFiles checks every file of every tenant. One goroutine walks the catalog, and several read content.
 func (c *check) checkFiles() {
 	queue := make(chan oneFile, 16*c.o.Jobs)
 	var workers sync.WaitGroup
@@ -74,7 +73,7 @@ func (c *check) checkFiles() {
 	c.report.Tenants = len(tenants)
 }
 
-// nextFiles reads some file rows from a key on, and says where to go on.
+// nextFiles returns a batch of file rows starting at a key, and the key of the next batch.
 func (c *check) nextFiles(from string) (batch []oneFile, next string, more bool) {
 	c.index.Ascend(from, func(key, value string) bool {
 		rest, ok := strings.CutPrefix(key, filePrefix)
@@ -104,10 +103,10 @@ type reader struct {
 	buffer  []byte
 }
 
-// errElsewhere is that the content is on other nodes only.
+// errElsewhere means that the content is on other nodes only.
 var errElsewhere = errors.New("its content is on other nodes")
 
-// errLost is that the log says the content is gone.
+// errLost means that the catalog lists the content as lost.
 var errLost = errors.New("the log says that its content is gone; delete it or store it again")
 
 // file checks one file: every extent, and the checksum of the whole.
@@ -165,7 +164,7 @@ func (r *reader) extents(row *messages.FileRow, fn func(*messages.Extent) error)
 	return nil
 }
 
-// content sums up a file as it is read.
+// content accumulates the size and checksum of a file.
 type content struct {
 	bytes uint64
 	crc   uint32

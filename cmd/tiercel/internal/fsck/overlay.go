@@ -12,9 +12,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// overlay is a vfs.FS that reads from below and keeps every change in
-// memory. Only the lock is real. It holds what is written whole: that is
-// node.yaml, VERSION and the newest segment of the log.
+// overlay is a vfs.FS that reads from below and keeps every change in memory. Only the lock is real. A changed file is
+// copied to memory whole; this concerns node.yaml, VERSION and the newest segment of the log.
 type overlay struct {
 	below vfs.FS
 	above *vfs.MemFS
@@ -165,7 +164,7 @@ func (o *overlay) copyUp(name string) (vfs.File, error) {
 // MkdirAll implements vfs.FS.
 func (o *overlay) MkdirAll(name string) error { return o.above.MkdirAll(name) }
 
-// List implements vfs.FS: both layers, less what is hidden.
+// List implements vfs.FS: both layers, without hidden files.
 func (o *overlay) List(dir string) ([]string, error) {
 	above, errAbove := o.above.List(dir)
 	below, errBelow := o.below.List(dir)
@@ -199,9 +198,8 @@ func (o *overlay) SyncDir(string) error { return nil }
 // Usage implements vfs.FS.
 func (o *overlay) Usage() (total, free int64, err error) { return o.below.Usage() }
 
-// Lock implements vfs.FS with the real lock, so that no node starts during
-// the check. A directory without LOCK, such as a backup, is in nobody's use, and
-// making one would change it.
+// Lock implements vfs.FS with the real lock, so that no node starts during the check. A directory without LOCK, such as
+// a backup, is not in use, and no LOCK is created in it.
 func (o *overlay) Lock(name string) (io.Closer, error) {
 	if _, err := o.below.Stat(name); errors.Is(err, fs.ErrNotExist) {
 		return o.above.Lock(name)

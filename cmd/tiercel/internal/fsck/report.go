@@ -36,7 +36,7 @@ type Problem struct {
 	Message string         `json:"message"`
 }
 
-// Report is what a check came to.
+// Report is the result of a check.
 type Report struct {
 	NodeID    model.NodeID    `json:"node_id"`
 	ClusterID model.ClusterID `json:"cluster_id"`
@@ -53,8 +53,8 @@ type Report struct {
 	Applied         uint64 `json:"applied"`        // the state that was checked
 	Volumes         int    `json:"volumes"`
 	VolumeBytes     int64  `json:"volume_bytes"`
-	OrphanedBytes   int64  `json:"orphaned_bytes"`    // records that nothing names; compaction frees them
-	TailBytes       int64  `json:"volume_tail_bytes"` // behind the last intact record; a start cuts them off
+	OrphanedBytes   int64  `json:"orphaned_bytes"`    // unreferenced records; compaction frees them
+	TailBytes       int64  `json:"volume_tail_bytes"` // after the last intact record; a start cuts them off
 	Tenants         int    `json:"tenants"`           // that have files
 	Files           int64  `json:"files"`             // of tenants
 	FileBytes       int64  `json:"file_bytes"`        // of them

@@ -21,9 +21,8 @@ import (
 // replayBytes bounds how much of the log is held at a time.
 const replayBytes = 4 << 20
 
-// loadCatalog takes the newest intact snapshot and replays the log on it, as a
-// start does. Without an intact snapshot there is no catalog, nor without the log: what
-// the snapshot says may have been replaced, moved and compacted away since.
+// loadCatalog takes the newest intact snapshot and replays the log on it, as a start does. It needs both: a snapshot
+// alone may refer to data that has since been replaced or compacted.
 func (c *check) loadCatalog() error {
 	if lost, err := datadir.LostLog(c.fs, c.node); err != nil || lost != "" {
 		c.lost(lost)
@@ -64,8 +63,7 @@ func (c *check) loadCatalog() error {
 	return nil
 }
 
-// lost reports a log that is gone. Without this a later start, or whoever copies the
-// directory, would not know.
+// lost reports a missing log or snapshot, unless what is empty.
 func (c *check) lost(what string) {
 	if what == "" {
 		return
@@ -78,8 +76,8 @@ func (c *check) lost(what string) {
 	c.report.add(Problem{Kind: kind, Message: what + ". " + wal.LostHelp})
 }
 
-// holdsLog tells a member of the log from a worker that only holds volumes: it joined,
-// and neither log nor snapshot was ever sent to it. The catalog is on the voters then.
+// holdsLog reports whether the node has a copy of the log. A worker that joined and never received a log or snapshot
+// has only volumes.
 func (c *check) holdsLog(snapshots []uint64) (bool, error) {
 	if c.node.HeldLog || !c.node.Joined || len(snapshots) > 0 {
 		return true, nil
@@ -133,8 +131,8 @@ func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
 	return meta, nil
 }
 
-// replay applies the log behind the snapshot. What goes wrong is a problem of
-// the log; the check goes on with the state reached.
+// replay applies the log entries after the snapshot. An error is reported as a log problem, and the check continues
+// with the state reached.
 func (c *check) replay(meta snapshot.Meta) {
 	w, rec, err := wal.Open(c.fs, wal.Options{})
 	if err != nil {

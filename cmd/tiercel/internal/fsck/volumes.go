@@ -28,7 +28,7 @@ func (c *check) openVolumes() (*volume.Store, error) {
 	return volumes, nil
 }
 
-// tail is how much lies behind the last intact record.
+// tail returns the number of bytes after the last intact record.
 func (c *check) tail(s volume.State) int64 {
 	info, err := c.fs.Stat(path.Join("volumes", fmt.Sprintf("t%d", s.Tier), s.ID.String()+".vol"))
 	if err != nil || s.End == 0 {
@@ -107,8 +107,8 @@ func (c *check) isMember(row *messages.VolumeRow) bool {
 	return false
 }
 
-// scanVolumes reads what no file has led to: records that nothing names, and
-// uploads under way. Damage there endangers no file but tells of a bad disk.
+// scanVolumes checks the records that no file refers to, including uploads under way. Damage there affects no file, but
+// indicates a bad disk.
 func (c *check) scanVolumes() {
 	if c.o.Quick {
 		return

@@ -25,29 +25,29 @@ const (
 	Delete Workload = "delete"
 )
 
-// Workloads are all of them, in an order in which they make sense.
+// Workloads returns all workloads in their natural order.
 func Workloads() []Workload { return []Workload{Put, Get, Mixed, Delete} }
 
 // mixedReads of every mixedReads+1 requests of Mixed are reads.
 const mixedReads = 3
 
-// spread is over how many directories the files are spread.
+// spread is the number of directories for the files.
 const spread = 64
 
 // Options of a run.
 type Options struct {
 	// Connect makes the client of one connection; onRetry is tiercel.Options.OnRetry.
 	Connect     func(onRetry func(error, time.Duration)) (*tiercel.Client, error)
-	Dir         string // where files are stored, with a slash at the end; nobody else's
+	Dir         string // directory for this run alone, with a trailing slash
 	SizeBytes   int64
 	Connections int
 	Duration    time.Duration // of each workload; zero: until Requests
 	Requests    int64         // of each workload; zero: until Duration
-	Files       int64         // stored beforehand to be read; Delete needs Requests, if there are any
+	Files       int64         // stored beforehand; for Delete, Requests overrides it
 	Tier        model.Tier
 	// Grace is how long requests under way may go on after an interruption.
 	Grace time.Duration
-	// Note hears what begins, for a person; nil: nobody does.
+	// Note, if not nil, receives progress messages.
 	Note func(string)
 }
 
@@ -63,11 +63,11 @@ type bench struct {
 // stored is a file that was acknowledged.
 type stored struct {
 	number   uint64
-	checksum string // of the receipt, which the client has compared with what it sent
+	checksum string // from the receipt, verified by the client
 }
 
-// Run runs workloads one after the other, until one shows that going on is
-// pointless or ctx ends. The report holds what was measured until then.
+// Run runs workloads one after the other, until a fatal error occurs or ctx ends. The report holds what was measured
+// until then.
 func Run(ctx context.Context, workloads []Workload, o Options) Report {
 	b := &bench{o: o, block: newBlock()}
 	report := Report{Directory: o.Dir, SizeBytes: o.SizeBytes, Connections: o.Connections, Workloads: []Result{}}
@@ -101,7 +101,7 @@ func (b *bench) note(format string, args ...any) {
 	}
 }
 
-// extent is how long a workload is.
+// extent describes the length of a workload.
 func (b *bench) extent(w Workload) string {
 	switch {
 	case b.o.Requests > 0:
@@ -160,7 +160,7 @@ func (b *bench) limit(w Workload) int64 {
 	return b.o.Requests
 }
 
-// prepare stores, without measuring, what the workload needs and is not there.
+// prepare stores any files that the workload still needs. This is not measured.
 func (b *bench) prepare(ctx context.Context, w Workload) error {
 	missing := b.need(w) - int64(len(b.stored))
 	if missing <= 0 {
@@ -185,7 +185,7 @@ func (b *bench) prepare(ctx context.Context, w Workload) error {
 
 var errInterrupted = errors.New("interrupted")
 
-// measure runs one workload. The error is why no other one need be tried.
+// measure runs one workload. It returns an error only if further workloads would fail, too.
 func (b *bench) measure(ctx context.Context, w Workload) (Result, error) {
 	p := phase{limit: b.limit(w), duration: b.o.Duration}
 	switch w {
@@ -205,7 +205,7 @@ func (b *bench) measure(ctx context.Context, w Workload) (Result, error) {
 	}
 	outcome := b.run(ctx, p)
 	if w == Delete {
-		// What could not be deleted is nobody's to read any more either.
+		// Also forget the files whose deletion failed.
 		b.stored = b.stored[min(outcome.begun, int64(len(b.stored))):]
 	}
 	result := outcome.result(w)
@@ -215,7 +215,7 @@ func (b *bench) measure(ctx context.Context, w Workload) (Result, error) {
 	return result, outcome.fatal
 }
 
-// path names file number.
+// path returns the path of a numbered file.
 func (b *bench) path(number uint64) string {
 	return fmt.Sprintf("%sd%02d/f%d", b.o.Dir, number%spread, number)
 }

@@ -26,7 +26,7 @@ func newBlock() []byte {
 	return block
 }
 
-// content reads file number of a size; block is shared and only read.
+// content generates the bytes of one file. block is shared and read-only.
 type content struct {
 	block    []byte
 	number   uint64
@@ -60,10 +60,10 @@ func source(block []byte, number uint64, size int64) tiercel.Source {
 	}}
 }
 
-// sink takes a download and keeps nothing: the client sums it up.
+// sink discards a download. The client computes its checksum.
 type sink struct{}
 
 func (sink) Write(p []byte) (int, error) { return len(p), nil }
 
-// Restart is told that the file was replaced meanwhile. Its checksum will say so.
+// Restart does nothing. If the file was replaced, its checksum will not match.
 func (sink) Restart() error { return nil }

@@ -1,16 +1,11 @@
-// Package load is the generator of `tiercel bench`: workloads against a running
-// server, by the same client as the other verbs, and what was measured of them.
+// Package load generates and measures the workloads of `tiercel bench`. It uses the same client as the other commands.
 //
-// It is a closed loop: each connection has one request under way and sends the
-// next when the last was answered. A request counts when its answer was right:
-// of a write the receipt, of a read the length and the checksum that the write
-// had. What the server refuses for a while (429, 503) is repeated as Retry-After
-// says; that is counted by code, and the wait is part of that request's latency,
-// because it is what a client lives through. Writes are summed up by what their
-// receipts say of copies that were durable.
+// It is a closed loop: each connection has one request under way and sends the next when the last was answered. A
+// request counts only if its answer is correct: the receipt of a write, or the length and checksum of a read. Temporary
+// refusals (429, 503) are retried after Retry-After and counted by code; the wait is part of the request's latency.
+// Writes are grouped by the durable copies in their receipts.
 //
-// It owns a directory of its own, Options.Dir, and touches nothing else. It does
-// not remove it: the caller knows when.
+// It owns a directory of its own, Options.Dir, and touches nothing else. The caller removes it.
 //
 // Read first: bench.go (the workloads), phase.go (the loop), report.go.
 package load

@@ -29,17 +29,17 @@ type phase struct {
 	pick     func(c *connection, number int64) kind
 }
 
-// outcome is what a phase came to.
+// outcome is the result of a phase.
 type outcome struct {
 	elapsed time.Duration // until the last answer
 	begun   int64
 	kinds   [kinds]tally
 	kept    []stored
-	fatal   error // why going on is pointless
+	fatal   error // an error that further requests would get, too
 }
 
-// connection is one client with one request under way. All but retried is called by
-// one goroutine, and retried by that one from within the client.
+// connection is one client with one request under way. One goroutine calls all its methods; retried is called through
+// the client.
 type connection struct {
 	bench  *bench
 	client *tiercel.Client
@@ -53,7 +53,7 @@ type connection struct {
 	kept    []stored
 }
 
-// begin forgets what was counted.
+// begin resets the counts.
 func (c *connection) begin() {
 	c.kept = nil
 	for k := range c.kinds {
@@ -61,8 +61,8 @@ func (c *connection) begin() {
 	}
 }
 
-// retried hears that the client will repeat the request after a wait. A repetition
-// that would begin after the end of the phase is not waited for.
+// retried is called before the client waits to retry. It cancels the request if the retry would begin after the phase
+// ends.
 func (c *connection) retried(err error, wait time.Duration) {
 	deadline, has := c.limits.Deadline()
 	if c.cancel != nil && (c.limits.Err() != nil || has && time.Now().Add(wait).After(deadline)) {
@@ -73,7 +73,7 @@ func (c *connection) retried(err error, wait time.Duration) {
 	c.kinds[c.present].retry(err, wait)
 }
 
-// run runs a phase to its end: of its time, its requests, or ctx.
+// run runs a phase until its time is over, its requests are done, or ctx ends.
 func (b *bench) run(ctx context.Context, p phase) outcome {
 	limits, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -84,8 +84,7 @@ func (b *bench) run(ctx context.Context, p phase) outcome {
 	}
 	requests, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
-	// After an interruption short requests end by themselves, which leaves no doubt
-	// about what they did; long ones are cut off.
+	// After an interruption, let short requests finish so that their outcome is known. Cancel the rest after Grace.
 	defer context.AfterFunc(ctx, func() {
 		timer := time.NewTimer(b.o.Grace)
 		defer timer.Stop()
@@ -111,7 +110,7 @@ func (b *bench) run(ctx context.Context, p phase) outcome {
 				}
 				err := c.request(ctx, requests, p, n)
 				if c.gaveUp != nil {
-					return // or another request would come before the server wants one
+					return // a new request would ignore Retry-After
 				}
 				if err != nil && pointless(err) {
 					once.Do(func() { fatal = err })
@@ -134,9 +133,8 @@ func (b *bench) run(ctx context.Context, p phase) outcome {
 	return o
 }
 
-// request makes one request, with its repetitions, and counts what came of it. user is
-// the context of whoever may interrupt, requests that of all requests. The error is one
-// that had all the time it wanted.
+// request sends one request, with retries, and counts the result. user ends on an interruption, and requests when all
+// requests are cancelled. It returns an error only if the request failed without being cut short.
 func (c *connection) request(user, requests context.Context, p phase, n int64) error {
 	ctx, cancel := context.WithCancel(requests)
 	defer cancel()
@@ -184,8 +182,8 @@ func (c *connection) do(ctx context.Context, p phase, n int64) (int64, error) {
 	}
 }
 
-// fetch reads a file. The client has compared what came with the checksum that the
-// server sent; here that is compared with the one of what was stored.
+// fetch reads a file. The client checks the body against the server's checksum, and fetch checks that checksum against
+// the write's receipt.
 func (c *connection) fetch(ctx context.Context, f stored) error {
 	b := c.bench
 	path := b.path(f.number)

@@ -35,8 +35,7 @@ type Part struct {
 	Figures
 }
 
-// Figures of requests. Requests, throughput and latency are of those that were
-// answered right; bytes are of content.
+// Figures summarizes requests. Counts, throughput and latency cover only correct answers. Bytes are content bytes.
 type Figures struct {
 	Requests          uint64       `json:"requests"`
 	RequestsPerSecond float64      `json:"requests_per_second"`
@@ -60,7 +59,7 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-// Failure is how often a code was met, and what the first one said.
+// Failure has the count and the first message of an error code.
 type Failure struct {
 	Code  model.Code `json:"code"`
 	Count uint64     `json:"count"`
@@ -82,7 +81,7 @@ func (r *Report) OK() bool {
 	return r.Stopped == "" && !slices.ContainsFunc(r.Workloads, func(w Result) bool { return len(w.Errors) > 0 || w.UnfinishedCount > 0 })
 }
 
-// Unfinished is how many requests were cut off, so that nobody knows what they did.
+// Unfinished returns how many requests were cut off with an unknown outcome.
 func (r *Report) Unfinished() (n uint64) {
 	for _, w := range r.Workloads {
 		n += w.UnfinishedCount

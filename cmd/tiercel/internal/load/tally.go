@@ -80,7 +80,7 @@ func (t *tally) add(other *tally) {
 	}
 }
 
-// empty: nothing was even begun.
+// empty reports whether no request was counted.
 func (t *tally) empty() bool {
 	return t.latency.Count() == 0 && t.unfinished == 0 && len(t.failed) == 0 && len(t.retries) == 0
 }

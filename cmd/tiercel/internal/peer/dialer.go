@@ -100,8 +100,8 @@ func contentBytes(call *messages.LinkCall) (bytes uint64) {
 	return bytes
 }
 
-// choose returns the endpoints in the order in which a call tries them. Those that work take turns at the front. Those
-// that have failed follow in a fixed order, so that a lasting failure has a constant text.
+// choose returns the endpoints in the order in which a call tries them. Working endpoints take turns at the front.
+// Failed ones follow in a fixed order, so that a lasting failure has a constant text.
 func (d *Dialer) choose(dial *messages.LinkDial) ([]*endpoint, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

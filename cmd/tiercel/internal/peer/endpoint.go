@@ -160,7 +160,7 @@ func (e *endpoint) broken(ctx context.Context, err error) error {
 	return unavailable("%s cannot be reached: %w", e.url, err)
 }
 
-// refusal returns the error in an answer. It repeats nothing of a server that is not Tiercel.
+// refusal returns the error in an answer. It never quotes a server that is not Tiercel.
 func (e *endpoint) refusal(resp *http.Response) error {
 	var answer api.Error
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))

@@ -23,8 +23,7 @@ func StartAgain(err error) error {
 	return errors.Join(err, failed)
 }
 
-// samePorts are the arguments by which the next process listens where this one did, although the system
-// had picked the ports.
+// samePorts returns the arguments that make the next process reuse the ports that the system picked for this one.
 func (s *serving) samePorts() (args []string) {
 	if s.listener != nil && portOf(s.cfg.HTTP) == "0" {
 		args = append(args, "--http", s.listener.Addr().String())

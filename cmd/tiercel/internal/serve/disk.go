@@ -11,9 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// disk is what the kernel says of the block device under a directory: its directory
-// in sysfs, that of the whole disk for a partition. Empty: there is no such device
-// (a file system in memory, over a network, or over several disks).
+// disk is the block device under a directory: its directory in sysfs, that of the whole disk for a partition. Empty:
+// there is no such device (a file system in memory, over a network, or over several disks).
 type disk struct{ sys string }
 
 const sysBlock = "/sys/dev/block"
@@ -38,8 +37,8 @@ func diskAt(device string) disk {
 	return disk{sys: target}
 }
 
-// kind is nvme, ssd or hdd; empty when the kernel does not say. What is made of
-// several devices (LVM, encryption, RAID) is as good as the worst of them.
+// kind is nvme, ssd or hdd; empty when the kernel does not say. A stacked device (LVM, encryption, RAID) has the kind
+// of its slowest part.
 func (d disk) kind() string {
 	if d.sys == "" {
 		return ""
@@ -67,12 +66,11 @@ func (d disk) kind() string {
 	return ""
 }
 
-// ioTicks is the place in "stat" of the milliseconds in which I/O was under way
-// (Documentation/block/stat.rst in the kernel's source).
+// ioTicks is the index in "stat" of the milliseconds spent on I/O (Documentation/block/stat.rst in the kernel's
+// source).
 const ioTicks = 9
 
-// busy is for how long the device has had work since the machine was started, by
-// whomever. False: the kernel does not say.
+// busy returns the device's total I/O time since boot, for all processes, or false if it is unknown.
 func (d disk) busy() (time.Duration, bool) {
 	if d.sys == "" {
 		return 0, false

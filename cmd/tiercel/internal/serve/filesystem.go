@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// machine is where the kernel tells of itself: /proc and /sys/dev/block.
+// machine has the paths of /proc and /sys/dev/block.
 type machine struct{ proc, block string }
 
 // fileSystemUnder returns a text that two nodes have in common exactly if their data
@@ -67,8 +67,8 @@ func mountUnder(mountinfo, dir string) (best mount, ok bool) {
 // network lists file systems of which several hosts mount the same one.
 var network = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "lustre", "beegfs", "gpfs", "fuse.glusterfs", "fuse.juicefs"}
 
-// space names what the directory shares its free space with. bytes is the size that the
-// directory is offered, device that of the block device below, 0: there is none.
+// space returns an id for the pool of free space that a directory uses. bytes is the size that statfs reports, and
+// device the size of the block device, or 0.
 func (m mount) space(boot, dir string, bytes, device uint64) string {
 	switch {
 	case slices.Contains(network, m.kind):

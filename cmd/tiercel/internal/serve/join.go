@@ -12,7 +12,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// lookTime bounds the look for an existing cluster before one is founded.
+// lookTime bounds the search for an existing cluster before one is founded.
 const lookTime = 30 * time.Second
 
 // joins decides whether a new data directory is for a node that joins a cluster. With
@@ -39,7 +39,7 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 	}
 	fresh, err := datadir.IsNew(fs)
 	if err != nil || !fresh {
-		return named, err // it stays what it is
+		return named, err // an existing directory keeps its role
 	}
 	if !d.Found {
 		return true, nil
@@ -56,8 +56,8 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 	return len(others) > 0, nil
 }
 
-// forClients reports whether a node answers clients at an address. What says nothing, or
-// something else, may be the port for nodes of one that is down.
+// forClients reports whether an address is a node's HTTP port. No answer counts as false, because it may be the rpc
+// port of a node that is down.
 func forClients(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -74,8 +74,8 @@ func forClients(ctx context.Context, address string) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// tellAside says at the start that does it what became of a node which its cluster went on
-// without: a supervisor that starts it again and again would else have it done unseen.
+// tellAside logs a warning if this start set the node's old data aside. Under a supervisor that restarts the node, this
+// would otherwise go unnoticed.
 func (s *serving) tellAside(aside *datadir.Aside) {
 	if aside == nil {
 		return

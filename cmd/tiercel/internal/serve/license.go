@@ -15,15 +15,14 @@ import (
 	"tiercel/messages"
 )
 
-// licence is what this process was given, and whom it believes.
+// licence holds the text of --license and the trusted key.
 type licence struct {
 	keys signed.Keys
 	text string // of --license, verified; empty: none
 }
 
-// readLicense reads and verifies --license before anything starts: a file that is no
-// licence of this program is a mistake to be told at once. One whose time is over is
-// not: a node has to start all the same, to give its data out.
+// readLicense reads and verifies --license before anything starts, so that an invalid file is reported at once. An
+// expired licence is accepted, because the node must still serve its data.
 func readLicense(file string) (licence, error) {
 	keys, err := signed.KeysOf(version.LicenseKey)
 	if err != nil || file == "" {
@@ -50,8 +49,8 @@ func readLicense(file string) (licence, error) {
 	return licence{keys: keys, text: string(text)}, nil
 }
 
-// beside adds to the refusal of a newcomer what its own licence, of a file, would do about
-// it. A node that is not taken in installs nothing: whoever runs the cluster does.
+// beside extends a license_denied refusal to join: it says whether the node's own --license would help. A node cannot
+// install its licence before it has joined, so the operator must.
 func (l licence) beside(refusal error, file string, now time.Time) error {
 	var e *model.Error
 	if l.text == "" || !errors.As(refusal, &e) || e.Code != model.CodeLicenseDenied {
@@ -76,7 +75,7 @@ func (l licence) beside(refusal error, file string, now time.Time) error {
 	return &with
 }
 
-// founding is the licence that a new cluster begins with; nil: none that is valid.
+// founding returns the command that installs --license in a new cluster, or nil if there is no valid licence.
 func (s *serving) founding() *messages.SetLicense {
 	if s.licence.text == "" {
 		return nil
@@ -89,7 +88,7 @@ func (s *serving) founding() *messages.SetLicense {
 	return set
 }
 
-// Patience with a master that cannot take a licence now.
+// Retries while the master cannot take a licence.
 const (
 	offerTries = 20
 	offerPause = 3 * time.Second

@@ -10,8 +10,7 @@ import (
 	"tiercel/cmd/tiercel/internal/config"
 )
 
-// diskType is the kind of the disk under the data directory: what the operator
-// said, or what the kernel knows of the block device; ssd when it knows nothing.
+// diskType returns --disk-type, or else the type of the data directory's device, or else ssd.
 func diskType(cfg config.Server) string {
 	if cfg.DiskType != "auto" {
 		return cfg.DiskType
@@ -22,7 +21,7 @@ func diskType(cfg config.Server) string {
 	return "ssd"
 }
 
-// host is the failure domain: what the operator said, or this machine.
+// host returns the node's failure domain: --host, or else the machine's id or name.
 func host(cfg config.Server) string {
 	if cfg.Host != "" {
 		return cfg.Host
@@ -37,8 +36,7 @@ func host(cfg config.Server) string {
 	return name
 }
 
-// httpURL is where clients reach the HTTP interface: on the host that the node is
-// advertised with, if it listens on all.
+// httpURL returns the URL for clients. If the node listens on all addresses, it uses the advertised host.
 func (s *serving) httpURL(advertised string) string {
 	host, port, err := net.SplitHostPort(s.listener.Addr().String())
 	if err != nil {
@@ -56,7 +54,7 @@ func (s *serving) httpURL(advertised string) string {
 	return scheme + net.JoinHostPort(host, port)
 }
 
-// whyNot is why an address cannot be listened at, without what was called for it.
+// whyNot describes a listen error, without the name of the system call.
 func whyNot(err error) string {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return "another process listens there"

@@ -9,12 +9,12 @@ import (
 	"tiercel/cluster/model"
 )
 
-// memory is how much a node holds at most of what its clients send, in bytes.
+// memory holds a node's memory limits, in bytes.
 type memory struct {
 	limit   int64 // of the Go heap and everything beside it; math.MaxInt64: none
-	bodies  int64 // files on their way to disk, and so those that wait while there is no master
+	bodies  int64 // file content on its way to disk or waiting for a master
 	batches int64 // batches that are being decoded or answered
-	floor   int64 // live heap that the collector acts as if there were (see Run)
+	floor   int64 // ballast for the garbage collector (see Run)
 }
 
 const (
@@ -38,7 +38,7 @@ func limitMemory(log *slog.Logger) memory {
 	return m
 }
 
-// sizeMemory divides a limit, up to sizes from which on more memory makes nothing faster.
+// sizeMemory divides a limit into parts. Each part is capped where more memory stops helping.
 func sizeMemory(limit int64) memory {
 	if limit <= 0 {
 		limit = math.MaxInt64

@@ -14,7 +14,7 @@ import (
 	"tiercel/messages"
 )
 
-// ReadsAlone implements httpapi.Node. That needs a catalog, and a master must have been heard since the start.
+// ReadsAlone implements httpapi.Node. That needs a catalog, and contact with a master since the start.
 func (s *serving) ReadsAlone() bool {
 	id := s.data.Dir.Identity()
 	return s.once.Load() && (id.HeldLog || !id.Joined)

@@ -8,11 +8,11 @@ import (
 	"tiercel/actors/recovery"
 )
 
-// redoAgain is the pause between two tries to make forgotten changes again.
+// redoAgain is the pause between two attempts of redo.
 const redoAgain = time.Minute
 
-// redo makes changes again that the cluster has forgotten: this node had them in a log that it could not
-// follow any more. It tries again until all of them are made, or ctx ends.
+// redo replays changes that the cluster has lost but that this node's old log still has. It retries until all are done
+// or ctx ends.
 func (s *serving) redo(ctx context.Context) {
 	var notices []string
 	for ctx.Err() == nil {

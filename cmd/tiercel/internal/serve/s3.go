@@ -29,7 +29,7 @@ func (s *serving) listenS3() (err error) {
 	return model.Errorf(model.CodeUnavailable, "listen", "--s3 %s cannot be used: %s; choose another with --s3, or say --s3 off", s.cfg.S3, whyNot(err))
 }
 
-// s3Ready is what the ready line says of the S3 interface.
+// s3Ready returns the S3 part of the ready line.
 func (s *serving) s3Ready() string {
 	if s.s3 == nil {
 		return ""
@@ -60,7 +60,7 @@ func (s *serving) serveS3() error {
 	return s.http.ServeBeside(s.s3, "s3", handler, s3.Refuse)
 }
 
-// refusedS3 counts and audits a request that was refused for who sent it.
+// refusedS3 counts and audits a request that failed authentication or authorization.
 func (s *serving) refusedS3(name, method, path, from, code string) {
 	reason := model.CodeUnauthenticated
 	if name != "" && code == "AccessDenied" {

@@ -19,10 +19,10 @@ import (
 	"tiercel/httpapi"
 )
 
-// lookEvery is how often the files of tokens and certificates are looked at.
+// lookEvery is how often the files of tokens and certificates are checked for changes.
 const lookEvery = 2 * time.Second
 
-// secrets are who may speak to this node, and how it shows who it is.
+// secrets holds the node's tokens, certificates, link secrets and audit log.
 type secrets struct {
 	tokens *tokens.Live // nil: anybody may do anything
 	certs  *certs.Live  // nil: plain TCP
@@ -80,7 +80,7 @@ func CheckFiles(cfg config.Server) error {
 		_, err = tokens.Open(cfg.AuthTokens)
 		problems = append(problems, err)
 	}
-	if cfg.TLSCert != "" && cfg.TLSKey != "" { // one of them alone is told already
+	if cfg.TLSCert != "" && cfg.TLSKey != "" { // package config reports if only one is set
 		_, err = certs.Open(certFiles(cfg), time.Now)
 		problems = append(problems, err)
 	}
@@ -92,8 +92,8 @@ func certFiles(cfg config.Server) certs.Files {
 	return certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, CA: cfg.TLSCA, Clients: cfg.TLSClients == "require"}
 }
 
-// watch reads files again when they change, and on a hangup. Only where there is something
-// to read again does a hangup no longer end the process. reload may say what it changed.
+// watch calls reload when the files change, and on SIGHUP. A node without watched files still exits on SIGHUP. reload
+// may return a description of the changes.
 func (s *serving) watch(files *watch.Watch, what, path string, reload func() (changes string, err error)) {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
@@ -110,7 +110,7 @@ func (s *serving) watch(files *watch.Watch, what, path string, reload func() (ch
 	})
 }
 
-// readAgain tells what came of it. What cannot be used changes nothing.
+// readAgain logs and audits the result of a reload.
 func (s *serving) readAgain(what, path, changes string, err error) {
 	a := httpapi.Action{At: time.Now().UTC(), Name: "node", Route: "reload " + what, Subject: path, Outcome: httpapi.Done, Detail: changes}
 	if err != nil {
@@ -122,13 +122,13 @@ func (s *serving) readAgain(what, path, changes string, err error) {
 	s.secrets.audit.Write(a)
 }
 
-// openAudit opens the audit log and has it written.
+// openAudit opens the audit log and starts its writer.
 func (s *serving) openAudit() {
 	s.secrets.audit = audit.Open(s.cfg.DataDir, string(s.data.Dir.Identity().NodeID), s.log)
 	s.secrets.watches.Go(func() { s.secrets.audit.Run(s.secrets.base, time.Now) })
 }
 
-// guard adds to the configuration of HTTP who is let in, and how.
+// guard adds tokens, TLS and auditing to the HTTP configuration.
 func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	if s.secrets.tokens != nil {
 		cfg.Tokens = s.secrets.tokens

@@ -41,14 +41,13 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	s := &serving{cfg: cfg, log: log, halted: make(chan error, 1), ready: make(chan struct{}), secretsRead: make(chan struct{})}
 	s.state.Store(&readiness{reason: "the node is starting"})
 	s.memory = limitMemory(log)
-	// The collector acts as if this were in use. It is never touched, so it takes no memory, and
-	// a small node does not collect every few milliseconds under load (5 % of its CPU before).
+	// This ballast keeps a small heap from being collected every few milliseconds under load, which costs 5 % of the
+	// CPU. It is never touched, so it takes no memory.
 	floor := make([]byte, s.memory.floor)
 	defer goruntime.KeepAlive(floor)
 	defer func() {
-		// A node that has halted ends like one that was killed: its disk may be the reason,
-		// and nobody will answer the requests under way; their clients see a broken
-		// connection, and ask another node.
+		// A halted node exits without a clean stop: its disk may have failed, and its requests would never finish.
+		// Clients see a broken connection and try another node.
 		var halted *haltedError
 		if !errors.As(err, &halted) {
 			err = errors.Join(err, s.close())
@@ -121,7 +120,7 @@ type serving struct {
 	once     atomic.Bool // the node has served
 	catchUp  catchUp
 	secrets  secrets
-	// secretsRead is closed when there is somebody to tell of changes to them.
+	// secretsRead is closed once the audit log is open, so that reloads can be recorded.
 	secretsRead chan struct{}
 	notices     atomic.Pointer[[]string] // what operators should know about this node
 	links       *nodeLinks
@@ -158,7 +157,7 @@ func (s *serving) open(ctx context.Context) error {
 		s.log.Warn("this node could not go on with its log", "notice", g.Notice())
 	}
 	s.openAudit()
-	for _, warning := range s.secretWarnings() { // the status has them later, and who starts a node looks here
+	for _, warning := range s.secretWarnings() { // also in the status, but operators read the log at a start
 		s.log.Warn("who may speak to this node", "reason", warning)
 	}
 	close(s.secretsRead)
@@ -195,16 +194,16 @@ func (s *serving) options() actors.Options {
 	// Raft counts its heartbeats in ticks; the interval is the operator's.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
-	// Three silent intervals and a head start for each better candidate come first.
+	// Leave time for three missed heartbeats and the delays of the ranked candidates.
 	opt.ElectionTicks = max(10, 9*opt.HeartbeatTicks/2)
 	opt.HeartbeatInterval, opt.Join, opt.Failover = s.cfg.HeartbeatInterval, s.cfg.Join, s.cfg.Failover
 	opt.License, opt.LicenseKeys = s.founding(), s.licence.keys
 	opt.Discovers = s.finder != nil
 	opt.ArchiveEvery = s.cfg.JournalInterval
-	// An upload whose client pauses is no upload that was forgotten.
+	// An upload must not expire while its client is allowed to pause.
 	opt.UploadIdle = max(opt.UploadIdle, s.cfg.StallTimeout+2*stepTimeout)
-	// A heartbeat carries the capacity; the own disk is looked at every second at
-	// least, so that a full one is noticed before the log is in its way.
+	// Check the disk for each heartbeat and at least every second, so that a full disk is noticed before the log runs
+	// out of space.
 	opt.ReportEvery = min(opt.ReportEvery, s.cfg.HeartbeatInterval)
 	opt.CapacityBytes = uint64(s.cfg.Capacity)
 	opt.FileSystem = fileSystemUnder(machine{"/proc", sysBlock}, s.cfg.DataDir)
@@ -238,7 +237,7 @@ func (s *serving) isReady() (bool, string) {
 	return r.ok, r.reason
 }
 
-// close stops what was opened, newest first.
+// close stops the open parts, newest first.
 func (s *serving) close() error {
 	var errs []error
 	if s.http != nil {

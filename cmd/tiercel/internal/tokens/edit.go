@@ -14,8 +14,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Add appends a token to a file, which is made when it is not there. What the file said,
-// comments too, stays. The result is checked before it is written.
+// Add appends a token to a file, creating the file if needed. Existing entries and comments are kept. The result is
+// checked before it is written.
 func Add(path string, e access.Entry) error {
 	const op = "add a token"
 	l := line{Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, SHA256: e.Hash.String()}
@@ -31,13 +31,13 @@ func Add(path string, e access.Entry) error {
 		if err := made.Encode(l); err != nil {
 			return err
 		}
-		list.Style = 0 // a list written as [] grows downwards
+		list.Style = 0 // turn [] into a block list
 		list.Content = append(list.Content, &made)
 		return nil
 	})
 }
 
-// Remove takes the token of a name out; not_found when there is none.
+// Remove deletes the named token, or returns not_found.
 func Remove(path, name string) error {
 	const op = "revoke a token"
 	return edit(op, path, "tokens", false, func(list *yaml.Node) error {
@@ -49,7 +49,7 @@ func Remove(path, name string) error {
 	})
 }
 
-// AddKey appends a key of S3 to a file, which is made when it is not there. Nobody else may read the file from then on.
+// AddKey appends an S3 key to a file, creating the file if needed. Afterwards only its owner can read the file.
 func AddKey(path string, k access.Key) error {
 	const op = "add a key"
 	l := keyLine{Name: k.Name, Role: k.Role, Tenant: k.Tenant, Cluster: k.Cluster, AccessKey: k.Access, SecretKey: k.Secret}
@@ -71,7 +71,7 @@ func AddKey(path string, k access.Key) error {
 	})
 }
 
-// RemoveKey takes the key of a name out; not_found when there is none.
+// RemoveKey deletes the named key, or returns not_found.
 func RemoveKey(path, name string) error {
 	const op = "revoke a key"
 	return edit(op, path, "keys", false, func(list *yaml.Node) error {
@@ -83,7 +83,7 @@ func RemoveKey(path, name string) error {
 	})
 }
 
-// named finds the token or key of a name; -1: there is none.
+// named returns the index of the named token or key, or -1.
 func named(list *yaml.Node, name string) int {
 	return slices.IndexFunc(list.Content, func(item *yaml.Node) bool {
 		var l struct {
@@ -93,9 +93,8 @@ func named(list *yaml.Node, name string) int {
 	})
 }
 
-// edit changes the list of a file that is valid, into one that is valid. One edit at a
-// time: what is written is made of what was read, and another edit between the two would
-// be lost, a revoked token be back. Of a link, the file behind it is edited.
+// edit changes one list of a file, which must be valid before and after. It holds a lock, because a lost concurrent
+// edit could bring a revoked token back. It follows symbolic links.
 func edit(op, path, section string, create bool, change func(list *yaml.Node) error) error {
 	path, err := behind(path)
 	if err != nil {
@@ -155,7 +154,7 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 	return nil
 }
 
-// listOf finds the sequence of a section: tokens, or keys, which a file without any need not have.
+// listOf returns the sequence of the section "tokens" or "keys", or nil. It creates a missing "keys" section.
 func listOf(doc *yaml.Node, section string) *yaml.Node {
 	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
 		return nil

@@ -155,7 +155,7 @@ func decode(text []byte) (*access.Table, []error) {
 	return table, nil
 }
 
-// into parses what is not text. A hash that cannot be read is told of here alone.
+// into fills e from the line, and returns the errors in its expiry and hash.
 func (l *line) into(e *access.Entry, number int) (problems []error) {
 	*e = access.Entry{Name: l.Name, Role: l.Role, Tenant: l.Tenant, Cluster: l.Cluster}
 	var err error
@@ -167,13 +167,13 @@ func (l *line) into(e *access.Entry, number int) (problems []error) {
 	if l.SHA256 != "" {
 		if e.Hash, err = access.ParseHash(l.SHA256); err != nil {
 			problems = append(problems, fmt.Errorf("sha256: %s", err.(*model.Error).Message))
-			binary.BigEndian.PutUint64(e.Hash[:], uint64(number)) // not missing, and not another's
+			binary.BigEndian.PutUint64(e.Hash[:], uint64(number)) // avoids errors for a missing or duplicate hash
 		}
 	}
 	return problems
 }
 
-// ParseTime reads an end: RFC 3339, or a day, which means its first moment in UTC.
+// ParseTime parses an expiry: RFC 3339, or a day, which means its first moment in UTC.
 func ParseTime(text string) (time.Time, error) {
 	for _, form := range []string{time.RFC3339, time.DateOnly} {
 		if t, err := time.Parse(form, text); err == nil && t.Year() > 1 {
@@ -183,8 +183,7 @@ func ParseTime(text string) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%q is neither a time such as 2027-01-31T12:00:00Z nor a day such as 2027-01-31", text)
 }
 
-// inWords tells what YAML says of a type without the content that it quotes: in this file
-// that may be a secret.
+// inWords rewrites a YAML type error without the quoted value, which may be a secret.
 func inWords(text string) string {
 	line, _, kind := strings.Cut(text, ": cannot unmarshal ")
 	if !kind {

@@ -8,7 +8,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Live is a token file as it was last read and could be used. It is for any goroutine.
+// Live holds the last valid content of a token file. It is safe for concurrent use.
 type Live struct {
 	path    string
 	table   atomic.Pointer[access.Table]
@@ -22,8 +22,7 @@ func Open(path string) (*Live, error) {
 	return l, err
 }
 
-// Reload reads the file again and says what it changed. On an error the tokens that were
-// in force stay. One at a time.
+// Reload reads the file again and returns the changes. On an error the old tokens stay in use. Calls must not overlap.
 func (l *Live) Reload() (access.Changes, error) {
 	table, err := Read(l.path)
 	if err != nil {
@@ -47,7 +46,7 @@ func (l *Live) Key(access string, now time.Time) (secret string, who *model.Prin
 	return l.table.Load().Key(access, now)
 }
 
-// Warnings says what an operator should know of the tokens in force.
+// Warnings returns a warning if the last reload failed.
 func (l *Live) Warnings() []string {
 	if p := l.problem.Load(); p != nil {
 		return []string{"the token file on disk cannot be used, and the tokens read before are in force: " + *p}

@@ -33,8 +33,7 @@ func lock(path string) (unlock func(), err error) {
 	return func() { _ = f.Close() }, nil // it holds nothing but the lock
 }
 
-// behind follows links to the file that they mean, which need not be there when the path
-// is no link.
+// behind resolves symbolic links. A missing file is fine, but a dangling link is an error.
 func behind(path string) (string, error) {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return path, nil

@@ -1,6 +1,5 @@
-// Package watch notices that files have changed. It looks at them every so often instead
-// of asking the kernel to tell: what Kubernetes mounts is swapped behind symbolic links,
-// and network file systems tell nothing. It owns no content and decides nothing.
+// Package watch detects changes to files by polling. Kernel notifications would miss the symbolic link swaps of
+// Kubernetes mounts, and changes on network file systems.
 //
 // Read first: watch.go.
 package watch
