@@ -21,7 +21,7 @@ type Context struct {
 // Self is the actor's own PID. Its Id is the actor's path.
 func (c *Context) Self() *actor.PID { return c.inner.Self() }
 
-// Sender is who asked, or nil when the message came by Send.
+// Sender returns the actor that sent the current request, or nil if the message came by Send.
 func (c *Context) Sender() *actor.PID { return c.inner.Sender() }
 
 // Send delivers msg without a sender. The message must not be changed
@@ -40,13 +40,12 @@ func (c *Context) Request(to *actor.PID, msg proto.Message) {
 	}
 }
 
-// Reply sends msg to the sender of the message in hand; nothing happens when
-// it has none.
+// Reply sends msg to the sender of the current message. It does nothing if there is no sender.
 func (c *Context) Reply(msg proto.Message) { c.Send(c.inner.Sender(), msg) }
 
-// SendBulk is Send on the bulk lane: its own connection per node, so that bodies
-// never hold up control messages, for messages up to MaxBulkBytes. In order among
-// the bulk messages of two actors; at most once. To an actor of this node it is Send.
+// SendBulk is Send on the bulk lane, for messages up to MaxBulkBytes. The lane is a separate connection to each node,
+// so that bodies never delay control messages. Delivery is at most once, and in order among the bulk messages between
+// two actors. For a local actor it is the same as Send.
 func (c *Context) SendBulk(to *actor.PID, msg proto.Message) { c.bulk(to, nil, msg) }
 
 // RequestBulk is Request on the bulk lane.
@@ -67,9 +66,8 @@ func (c *Context) bulk(to, sender *actor.PID, msg proto.Message) {
 	}
 }
 
-// Spawn starts a child under the path of this actor plus "/" plus name. It is
-// supervised as opts say. A name that is taken panics: a child that was stopped
-// has its name until its *actor.Terminated arrives here.
+// Spawn starts a child under the path of this actor plus "/" plus name. It is supervised as opts say. It panics if the
+// name is taken. A stopped child keeps its name until its *actor.Terminated arrives here.
 func (c *Context) Spawn(name string, p Producer, opts ...SpawnOption) *actor.PID {
 	policy := newPolicy(opts)
 	pid, err := c.inner.SpawnNamed(props(c.shell.host, p), name)
@@ -80,8 +78,8 @@ func (c *Context) Spawn(name string, p Producer, opts ...SpawnOption) *actor.PID
 	return pid
 }
 
-// Stop ends an actor of this node and its children, whatever waits in their
-// mailboxes. An actor of another node cannot be stopped; ask it instead.
+// Stop ends an actor of this node and its children, without draining their mailboxes. An actor of another node cannot
+// be stopped; ask it instead.
 func (c *Context) Stop(pid *actor.PID) {
 	if pid == nil {
 		return
@@ -92,9 +90,8 @@ func (c *Context) Stop(pid *actor.PID) {
 	c.inner.Stop(pid)
 }
 
-// Watch asks for *actor.Terminated when pid stops, when it does not exist, or
-// when its node is lost. A watch ends with that message: watch again to hear of
-// a later one. A parent hears of its children without watching.
+// Watch asks for *actor.Terminated when pid stops, when it does not exist, or when its node is lost. A watch ends with
+// that message: watch again to get another. A parent gets the message for its children without watching.
 func (c *Context) Watch(pid *actor.PID) {
 	if pid == nil || c.shell.children[pid.Id] != nil && pid.Address == c.Self().Address {
 		return
@@ -111,10 +108,9 @@ func (c *Context) After(d time.Duration, msg any) Timer {
 	return t
 }
 
-// Offload runs work, which may block on the disk, outside the mailbox. Its
-// result arrives here as a message; a nil result too. Two works of one actor may
-// run in any order. Work must not touch the actor's fields. A panic in work fails the
-// actor; a restart of the actor does not stop work, but its result is dropped.
+// Offload runs work, which may block on the disk, outside the mailbox. Its result, even nil, arrives here as a message.
+// Offloaded functions may run in any order, and must not touch the actor's fields. A panic in work fails the actor. If
+// the actor restarts, work continues but its result is dropped.
 func (c *Context) Offload(work func() any) {
 	host, self, shell := c.shell.host, c.Self(), c.shell
 	host.Offload(work, func(result any, failure *WorkPanic) {
@@ -125,11 +121,11 @@ func (c *Context) Offload(work func() any) {
 // Now is the node's clock, to measure how long something takes.
 func (c *Context) Now() time.Time { return c.shell.host.Now() }
 
-// WallClock is what the machine believes the date and time to be, for people and for the
-// log. It may be wrong and it may jump: never measure with it.
+// WallClock returns the machine's date and time, for display and for the log. It may be wrong and may jump, so never
+// use it to measure durations.
 func (c *Context) WallClock() time.Time { return c.shell.host.WallClock() }
 
-// Rand is a random number; seeded in simulation, so the only one to use.
+// Rand returns a random number. Actors must use no other source, because only this one is seeded in simulation.
 func (c *Context) Rand() uint64 { return c.shell.host.Rand() }
 
 // Runtime is the node this actor runs on.

@@ -11,11 +11,11 @@ type Counters struct {
 	Panics             atomic.Uint64 // in actors and their offloaded work
 	Restarts           atomic.Uint64
 	Escalations        atomic.Uint64
-	StaleTimers        atomic.Uint64 // fired, then stopped or outlived by their actor
+	StaleTimers        atomic.Uint64 // fired after being stopped, or after their actor ended
 	StaleResults       atomic.Uint64 // Offload results that outlived their actor
 	DeadLetters        atomic.Uint64 // to an actor that does not exist
 	UnknownEnvelopes   atomic.Uint64 // of a type this version does not know, or broken
-	StaleIncarnations  atomic.Uint64 // from a node that has since started anew
+	StaleIncarnations  atomic.Uint64 // from a node that has restarted since
 	Misdirected        atomic.Uint64 // for the node that had this address before
 	OversizeMessages   atomic.Uint64 // refused at the sender
 	UnsendableMessages atomic.Uint64 // not protobuf, or protoactor's own
@@ -24,9 +24,8 @@ type Counters struct {
 	LinkOverflows      atomic.Uint64 // messages to a peer that does not keep up
 }
 
-// Count adds one to a counter and reports whether this one is worth a line in the
-// log: the first, the second, the fourth, and so on, so that a flood of the
-// same cannot fill a disk.
+// Count increments a counter and reports whether to log the event. That is true at powers of two only, so that a flood
+// of events cannot fill the disk.
 func Count(c *atomic.Uint64) (n uint64, worthLogging bool) {
 	n = c.Add(1)
 	return n, n&(n-1) == 0

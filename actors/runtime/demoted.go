@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// Demoted is a handler that lets a library's lines through as debug: the events
-// that matter are logged by the packages around it, in their own words.
+// Demoted returns a handler that logs all records of a library at debug level. Our own packages log the important
+// events.
 func Demoted(h slog.Handler) slog.Handler { return &demoted{h} }
 
 type demoted struct{ slog.Handler }

@@ -12,8 +12,7 @@
 //   - A stopped or stale timer's message is never delivered.
 //   - Failures are counted on the runtime's clock; exhausted restarts escalate,
 //     and at the root they halt the node.
-//   - Nothing but an Envelope travels between nodes, and an Envelope that cannot
-//     be opened is counted, logged and dropped.
+//   - Only an Envelope travels between nodes, and an Envelope that cannot be opened is counted, logged and dropped.
 //
 // Read first: runtime.go (the contract), context.go (what an actor can do),
 // shell.go (how a message gets there), supervise.go (what a panic leads to).

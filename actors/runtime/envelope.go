@@ -14,16 +14,15 @@ import (
 	"tiercel/messages"
 )
 
-// MaxMessageBytes is the largest message that travels between nodes, as an
-// Envelope's payload. Log entries are capped at half of it; bulk bytes go beside
-// the mailboxes.
+// MaxMessageBytes is the largest message that travels between nodes, as an Envelope's payload. Log entries are capped
+// at half of it; file content uses the bulk lane.
 const MaxMessageBytes = 1 << 20
 
 // MaxBulkBytes is the largest message of the bulk lane.
 const MaxBulkBytes = 32 << 20
 
-// Seal wraps msg for another node. It refuses (too_large) what the transport
-// would lose, and (invalid_argument) what it must not carry.
+// Seal wraps msg for another node. Errors: too_large above MaxMessageBytes, invalid_argument for a type that must not
+// leave the node.
 func Seal(rt Runtime, msg any) (*messages.Envelope, error) { return seal(rt, msg, MaxMessageBytes) }
 
 // SealBulk is Seal for the bulk lane.
@@ -49,7 +48,7 @@ func seal(rt Runtime, msg any, limit int) (*messages.Envelope, error) {
 	return &messages.Envelope{Type: string(name), Payload: payload, Origin: string(rt.Node()), Incarnation: rt.Incarnation()}, nil
 }
 
-// Refuse counts and logs a message that Seal did not take.
+// Refuse counts and logs a message that Seal refused.
 func Refuse(host Host, to *actor.PID, err error) {
 	counter := &host.Counters().UnsendableMessages
 	if model.CodeOf(err) == model.CodeTooLarge {
@@ -61,9 +60,8 @@ func Refuse(host Host, to *actor.PID, err error) {
 	}
 }
 
-// Open returns the message inside an Envelope, or nil when it must be dropped,
-// which it counts and logs: a node of another version may send what this one does
-// not know, and that is not worth a crash.
+// Open returns the message inside an Envelope. If the message must be dropped, it counts and logs that and returns nil.
+// An unknown type is not fatal, because it may come from a node of another version.
 func Open(host Host, e *messages.Envelope) proto.Message {
 	msg, counter, err := open(host, e)
 	if err != nil {
@@ -97,16 +95,15 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 	return msg, nil, nil
 }
 
-// introduces are the messages by which processes find out who is who. They say their
-// incarnation themselves and whoever receives them judges it: when a copy of a data
-// directory speaks under a later incarnation, the original must still be heard.
+// introduces lists the messages with which processes identify each other. They skip the incarnation check here, and
+// their receiver checks it instead. The original node must stay reachable when a copy of its data directory runs with a
+// higher incarnation.
 var introduces = map[protoreflect.FullName]bool{
 	"tiercel.v1.Greet": true, "tiercel.v1.GreetReply": true, "tiercel.v1.AreYouThere": true, "tiercel.v1.IAmHere": true, "tiercel.v1.Heartbeat": true,
 }
 
-// inside are the messages between actors of one node that only they have a right to say:
-// what the log has committed, what the catalog holds, who leads. From another node they
-// would be believed, and the state of this one would be anybody's.
+// inside lists the messages that are valid only between actors of one node, such as committed entries and leadership
+// changes. Their receivers trust them, so a peer that could send them could corrupt this node's state.
 var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.ApplyEntries": true, "tiercel.v1.EntriesApplied": true, "tiercel.v1.CommandsApplied": true,
 	"tiercel.v1.AttachCatalog": true, "tiercel.v1.CatalogLoaded": true, "tiercel.v1.LogMembers": true,
@@ -118,8 +115,8 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true, "tiercel.v1.WrongClocks": true,
 }
 
-// travels reports whether a type may be inside an Envelope: one of ours that is not of
-// one node alone, and not another Envelope. Protoactor's own would steer actors.
+// travels reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither node-local nor
+// itself a wrapper. Protoactor's own messages would let a peer control actors.
 func travels(name protoreflect.FullName) bool {
 	return strings.HasPrefix(string(name), "tiercel.v1.") && name != "tiercel.v1.Envelope" && name != "tiercel.v1.BulkFrame" && !inside[name]
 }

@@ -17,19 +17,19 @@ type Host interface {
 	System() *actor.ActorSystem
 	// Rand is a random number, seeded in simulation.
 	Rand() uint64
-	// StartTimer calls fire once after d on the node's clock; cancel prevents it
-	// when it has not begun, and is idempotent.
+	// StartTimer calls fire once after d on the node's clock; cancel prevents it if it has not started, and is
+	// idempotent.
 	StartTimer(d time.Duration, fire func()) (cancel func())
 	// Offload runs work where it may block, then done; done may be called on any
 	// goroutine.
 	Offload(work func() any, done func(result any, failure *WorkPanic))
-	// SendBulk sends to an actor of another node on the bulk lane; sender may be nil.
-	// It never blocks; what does not fit into the lane's queue is lost and counted.
+	// SendBulk sends to an actor of another node on the bulk lane; sender may be nil. It never blocks; a message that
+	// does not fit into the lane's queue is lost and counted.
 	SendBulk(to, sender *actor.PID, msg proto.Message)
 	// PropsOptions are the dispatcher and the mailbox of every actor.
 	PropsOptions() []actor.PropsOption
-	// Admit reports whether a message of this incarnation of a node may still be
-	// delivered: not when a later one was heard.
+	// Admit reports whether a message of this incarnation of a node may still be delivered. It returns false once a
+	// later incarnation has been seen.
 	Admit(origin model.NodeID, incarnation uint64) bool
 	Counters() *Counters
 }
@@ -56,8 +56,7 @@ func RunWork(work func() any) (result any, failure *WorkPanic) {
 	return work(), nil
 }
 
-// Unwind is the panic with which a simulated Halt leaves the code that called
-// it. Nobody handles it but the simulator.
+// Unwind is the panic value with which a simulated Halt aborts its caller. Only the simulator may recover it.
 type Unwind struct{ Node model.NodeID }
 
 // timer is a pending After, and the message that its firing sends.

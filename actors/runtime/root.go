@@ -8,8 +8,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Root supervises the top-level actors of one node: like a Shell its children,
-// except that an exhausted one halts the node.
+// Root supervises the top-level actors of a node as a Shell supervises its children, except that too many restarts halt
+// the node.
 type Root struct {
 	host    Host
 	mu      sync.Mutex // failures arrive on the goroutines of the actors that failed
@@ -22,7 +22,7 @@ func NewRoot(host Host) *Root { return &Root{host: host, byName: make(map[string
 
 // Spawn starts a top-level actor. A name is free again once its actor has stopped.
 func (r *Root) Spawn(name string, p Producer) (*actor.PID, error) {
-	// Held over the spawn, so that the actor cannot fail before it is known here.
+	// Hold the lock during the spawn, so that the actor is registered before its first failure is handled.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	pid, err := r.host.System().Root.SpawnNamed(props(r.host, p, actor.WithGuardian(r)), name)
@@ -37,8 +37,7 @@ func (r *Root) Spawn(name string, p Producer) (*actor.PID, error) {
 	return pid, nil
 }
 
-// Started lists the top-level actors in the order they were spawned in, those
-// that have stopped included.
+// Started returns the top-level actors in spawn order, including the stopped ones.
 func (r *Root) Started() []*actor.PID {
 	r.mu.Lock()
 	defer r.mu.Unlock()

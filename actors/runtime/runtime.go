@@ -11,7 +11,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// ErrStartAgain is in the reason of a Halt after which the same node is to be started again at once.
+// ErrStartAgain is wrapped in the reason of a Halt to request an immediate restart of the node.
 var ErrStartAgain = errors.New("start again")
 
 // Actor is what every actor package implements: one thin Receive that hands
@@ -49,22 +49,18 @@ type Runtime interface {
 	SpawnRoot(name string, p Producer) (*actor.PID, error)
 	// Local is the PID of an actor of this node by its path ("worker/volume/17").
 	Local(path string) *actor.PID
-	// Peer is the same on another node. Sending to an unknown or dead node
-	// loses the message, as a network does. So does sending to a node that has moved:
-	// whoever has its address now drops what is not meant for it.
+	// Peer is the same on another node. Sending to an unknown or dead node loses the message, as a network does. So
+	// does sending to a node that has moved: the new owner of the address drops the message.
 	Peer(node model.NodeID, path string) *actor.PID
-	// Address is where other nodes reach this one: host:port, or what the simulation
-	// takes for one.
+	// Address is where other nodes reach this one: host:port, or any string in the simulator.
 	Address() string
-	// SetPeer tells where a node is. Older news than what is known changes nothing, so
-	// everybody who hears of a node may pass it on.
+	// SetPeer records a node's address. It ignores a place that is older than the known one, so any actor may call it.
 	SetPeer(node model.NodeID, place Place)
-	// PeerAt is an actor of whatever node is heard at address: for a node that
-	// joins and knows no identity yet, or looks where others are now.
+	// PeerAt returns the PID of an actor on the node at address, whichever node that is. A node uses it to join, or to
+	// find peers that have moved.
 	PeerAt(address, path string) *actor.PID
-	// Halt ends the node because going on would not be honest (a failed fsync
-	// of the log, for instance). Live: logs the reason and ends the process
-	// with status 1. Simulated: the node crashes.
+	// Halt ends the node when it cannot continue safely (a failed fsync of the log, for instance). Live: logs the
+	// reason and ends the process with status 1. Simulated: the node crashes.
 	Halt(reason error)
 }
 

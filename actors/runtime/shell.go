@@ -10,9 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// Shell is the protoactor actor around one incarnation of an Actor: protoactor
-// makes a new one at every restart, so its address is the incarnation's
-// identity, by which stale timers and results are known.
+// Shell is the protoactor actor around one incarnation of an Actor. Protoactor creates a new Shell at every restart, so
+// the pointer identifies the incarnation and exposes stale timers and results.
 type Shell struct {
 	host     Host
 	producer Producer
@@ -20,7 +19,7 @@ type Shell struct {
 	ctx      Context
 	children map[string]*supervised // by path; looked up, never ranged over
 	ending   bool                   // Stopping or Restarting has been delivered
-	stopping bool                   // Stopping has
+	stopping bool                   // Stopping has been delivered
 }
 
 // props are protoactor's instructions to make and restart an actor.
@@ -67,7 +66,7 @@ func (s *Shell) Receive(inner actor.Context) {
 	}
 }
 
-// lastWords reports whether an actor that is being stopped still hears msg.
+// lastWords reports whether an actor that is being stopped still receives msg.
 func lastWords(msg any) bool {
 	switch msg.(type) {
 	case *actor.Stopping, *actor.Stopped, *actor.Terminated, *actor.Restarting:
@@ -105,8 +104,8 @@ func (s *Shell) onOffloaded(o *offloaded) {
 	}
 }
 
-// onRestarting ends this incarnation. When it was already stopping, the restart
-// came too late: protoactor would revive the actor, so it is stopped again.
+// onRestarting ends this incarnation. If the actor was already stopping, protoactor would revive it, so it is stopped
+// again.
 func (s *Shell) onRestarting(m *actor.Restarting) {
 	if s.ending {
 		s.ctx.inner.Stop(s.ctx.Self())
@@ -128,8 +127,7 @@ func (s *Shell) onTerminated(m *actor.Terminated) {
 // that no supervisor logs it again.
 type failed struct{ reason any }
 
-// guard logs a panic once, with its stack, and hands it to the supervisor. A
-// panic while ending is only logged: there is nothing left to save, and
+// guard logs a panic once, with its stack, and passes it to the supervisor. A panic while ending is only logged:
 // protoactor's stop or restart must go on.
 func (s *Shell) guard(msg any) {
 	r := recover()
@@ -151,8 +149,8 @@ func (s *Shell) guard(msg any) {
 	panic(f)
 }
 
-// MessageName is the type of the message that an actor will see, for logs and
-// traces: what a timer, an Offload result or an Envelope carries.
+// MessageName is the type of the message that an actor will see, for logs and traces. It unwraps timers, Offload
+// results and Envelopes.
 func MessageName(msg any) string {
 	switch m := msg.(type) {
 	case *timer:

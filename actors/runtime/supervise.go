@@ -38,8 +38,7 @@ func newPolicy(opts []SpawnOption) policy {
 	return p
 }
 
-// supervised is what a supervisor remembers of a child: when it failed lately,
-// and the restart that is due.
+// supervised holds a child's recent failures and its pending restart.
 type supervised struct {
 	pid      *actor.PID
 	policy   policy
@@ -66,8 +65,8 @@ func (c *supervised) fail(now time.Time) (time.Duration, bool) {
 	return min(backoff, longestBackoff), true
 }
 
-// stop forgets the pending restart: a child that is being stopped must not be
-// restarted, or protoactor would revive it and lose its end.
+// stop cancels the pending restart: a child that is being stopped must not be restarted, or protoactor would revive it
+// and never report its termination.
 func (c *supervised) stop() {
 	c.stopped = true
 	if c.cancel != nil {

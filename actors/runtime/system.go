@@ -5,11 +5,10 @@ import (
 	"github.com/asynkron/protoactor-go/eventstream"
 )
 
-// TakeOver gives a fresh actor system an event stream of ours. Protoactor's
-// own subscribers answer a request to a dead actor with a message that no actor
-// of ours expects, and count dead letters with goroutines and the wall clock.
-// What must stay does: a Watch of an actor that does not exist is answered.
-// onDeadLetter, which may be nil, hears of every other one that has a sender.
+// TakeOver replaces the event stream of a new actor system. Protoactor's default subscribers answer a request to a dead
+// actor with a message that our actors do not expect, and use goroutines and the wall clock. The new stream still
+// answers a Watch of an actor that does not exist. onDeadLetter, if not nil, is called for each undeliverable user
+// message that has a sender.
 func TakeOver(system *actor.ActorSystem, counters *Counters, onDeadLetter func(*actor.DeadLetterEvent)) {
 	system.EventStream = eventstream.NewEventStream()
 	system.EventStream.Subscribe(func(event any) {

@@ -25,11 +25,9 @@ func (s *story) checkContent(in input, m *messages.StatReply) string {
 	return value
 }
 
-// checkAcknowledged: at the moment a write is acknowledged it is durable on every
-// member (tier 1) or on the primary (tier 2), as far as they run (invariant 1). The
-// receipt may be on its way for a while: what a copy had then, it has now. A process
-// that was started since the write was sent knows an older watermark; what counts then
-// is what it found on the disk.
+// checkAcknowledged checks invariant 1: an acknowledged write is durable on every running member (tier 1) or on the
+// primary (tier 2). Checking when the receipt arrives is valid, because a copy keeps its durable bytes. A process that
+// restarted since the write was sent may know an older watermark, so the length that it found on disk is used instead.
 func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	tier := model.Tier(m.Row.GetTier())
 	if tier == model.TierRebuildable || len(m.Volumes) != 1 {
@@ -54,9 +52,8 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	}
 }
 
-// catalogAt is the newest catalog of a living host, if it has applied index, or nil. An
-// older one, of a node that votes no more or is behind, may name copies that were moved
-// since; so may the newest that is up while whoever had applied more is down.
+// catalogAt returns the newest catalog of a running host, if it has applied index. It returns nil if there is none, or
+// if a newer catalog was seen earlier: an outdated catalog may name copies that have moved.
 func (s *story) catalogAt(index uint64) (newest *rules.Catalog) {
 	for _, h := range s.living() {
 		if h.node.Up() && h.catalog != nil && h.data != nil && h.catalog.Applied() >= index {
@@ -71,8 +68,8 @@ func (s *story) catalogAt(index uint64) (newest *rules.Catalog) {
 	return newest
 }
 
-// placeOf says how far a catalog is; a take-over by hand goes on below where another
-// generation had come to.
+// placeOf returns a catalog's position in the log. It includes the generation, because a manual takeover may continue
+// from a lower index.
 func placeOf(c *rules.Catalog) at { return at{c.Cluster().GetGeneration(), c.Applied()} }
 
 func (a at) before(b at) bool {
@@ -82,7 +79,7 @@ func (a at) before(b at) bool {
 // checkBytes reads a row's extents and compares them (invariants 1 and 6).
 func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow) {
 	if c == nil {
-		return // whoever knows where the bytes are is down
+		return // no current catalog is available
 	}
 	extents := row.Extents
 	current := c.Version(clientTenant, path, row.VersionID())
@@ -99,7 +96,7 @@ func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow)
 	for _, e := range extents {
 		volume, ok := c.Volume(e.Volume)
 		if !ok && overwritten {
-			return // and its volume was given up since
+			return // its volume has been dropped since
 		}
 		if !ok {
 			s.violate("%s names volume %d, which is not in the catalog", path, e.Volume)
@@ -141,10 +138,10 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 			err = fmt.Errorf("%s: %w", m.Node, readErr)
 		}
 		if errors.Is(readErr, vfs.ErrCrashed) {
-			continue // by this very look: a crash was due within some disk operations
+			continue // this read triggered a pending CrashAfter
 		}
 		if s.lied[e.Volume] == m.Node && !s.scrubbed && model.CodeOf(readErr) == model.CodeCorrupt {
-			continue // its disk lies, and it says so
+			continue // injected corruption, correctly detected
 		}
 		if s.covers(h, e) {
 			s.violate("%s covers extent %v and cannot read it: %v", m.Node, e, readErr)
@@ -153,7 +150,7 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 	return body, err
 }
 
-// covers reports whether a copy claims to hold an extent durably.
+// covers reports whether a copy claims to hold the extent durably.
 func (s *story) covers(h *host, e *messages.Extent) bool {
 	if !h.node.Up() {
 		return false
@@ -166,8 +163,8 @@ func (s *story) covers(h *host, e *messages.Extent) bool {
 	return false
 }
 
-// excused reports whether content of a volume may be unreadable now: a holder is
-// down and will be back, or it is of a tier whose only copy the faults may take.
+// excused reports whether content of a volume may be unreadable now: a member is down temporarily, or the faults may
+// have destroyed the only durable copy that its tier promises.
 func (s *story) excused(v *messages.VolumeRow) bool {
 	tier := model.Tier(v.Tier)
 	if tier == model.TierRebuildable && (s.powerCut || s.replaced) {
@@ -193,8 +190,7 @@ func (s *story) excused(v *messages.VolumeRow) bool {
 
 // checkState checks every byte that the catalog names.
 func (s *story) checkState() {
-	// A catalog whose actor has failed is read again from its snapshot and the log, and is
-	// behind what it was meanwhile.
+	// After a restart of its actor, a catalog is behind until it has reloaded its snapshot and replayed the log.
 	if !s.world.RunUntil(func() bool { return s.catalogAt(0) != nil }, time.Minute) {
 		s.violate("nobody holds the catalog: %s", s.state())
 		return

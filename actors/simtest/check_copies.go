@@ -13,15 +13,15 @@ import (
 	"tiercel/messages"
 )
 
-// backgroundLimit of a simulated cluster: volumes are some ten KiB there.
+// backgroundLimit is the bandwidth limit of a simulated cluster, whose volumes hold a few tens of KiB.
 const backgroundLimit = 256 << 10
 
-// copiesWatch is what is remembered of the volumes while a run goes on.
+// copiesWatch is the state of the volume checkers during a run.
 type copiesWatch struct {
-	newest   at              // catalog looked at
-	verified map[uint64]int  // members known to be whole, by volume
-	grants   []grantSeen     // bandwidth given lately
-	seen     map[uint64]bool // every volume that there was
+	newest   at              // position of the newest catalog checked
+	verified map[uint64]int  // number of verified members, by volume
+	grants   []grantSeen     // copy traffic of the last second
+	seen     map[uint64]bool // every volume that ever existed
 }
 
 type grantSeen struct {
@@ -29,9 +29,8 @@ type grantSeen struct {
 	bytes int
 }
 
-// lookAtCopies checks invariant 7 in the rows: a volume that something names and of
-// which a whole copy was known never comes to have none, unless it was found damaged
-// or its holder was taken out by force.
+// lookAtCopies checks invariant 7 in the rows: a volume with live data never loses its last verified copy, unless that
+// copy was found damaged or its worker was removed by force.
 func (s *story) lookAtCopies(c *rules.Catalog) {
 	w := &s.watch.copies
 	place := placeOf(c)
@@ -39,7 +38,7 @@ func (s *story) lookAtCopies(c *rules.Catalog) {
 		return
 	}
 	if place.generation > w.newest.generation && c.Cluster().GetAdoptBelow() > 0 {
-		clear(w.verified) // a recovered catalog is an earlier one: what was verified since it compares anew
+		clear(w.verified) // a recovered catalog is older, and verifies the copies again
 	}
 	w.newest = place
 	now := make(map[uint64]int)
@@ -65,8 +64,7 @@ func (s *story) lookAtCopies(c *rules.Catalog) {
 	w.verified = now
 }
 
-// watchBandwidth checks invariant 10: what volumes send each other for jobs, in any
-// window of a second, stays within the limit and what may be saved up for it.
+// watchBandwidth checks invariant 10: in any second, the copy traffic stays within the limit plus the allowed burst.
 func (s *story) watchBandwidth() {
 	s.world.Tap(func(_, _ model.NodeID, message string, size int) {
 		if !strings.HasSuffix(message, ".ReadVolumeReply") || !s.limited {
@@ -80,7 +78,7 @@ func (s *story) watchBandwidth() {
 		for _, g := range w.grants {
 			sum += g.bytes
 		}
-		// A second's worth may have been saved up, and links delay what was granted.
+		// Allow for a burst of one second's bytes, and for granted bytes that the network delayed.
 		if most := 3*backgroundLimit + 64<<10; sum > most {
 			s.violate("%d bytes of copies went over the network within a second, the limit is %d", sum, backgroundLimit)
 		}
@@ -138,7 +136,7 @@ func (s *story) mayBeGone(row *messages.VolumeRow) bool {
 	}) || len(row.Lost) > 0
 }
 
-// noExtraFiles compares what lies on the disks with the rows.
+// noExtraFiles compares the copies on the disks with the rows.
 func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
 	for _, h := range s.living() {
 		if !h.node.Up() || h.data == nil {
@@ -169,7 +167,7 @@ func (s *story) checkCopies() {
 	if !s.world.RunUntil(func() bool {
 		var ok bool
 		ok, reason = s.whole()
-		return ok && s.catalogAt(0) != nil // not one that is being read again
+		return ok && s.catalogAt(0) != nil // wait while the catalog is reloading
 	}, 10*time.Minute) {
 		s.violate("the copies do not come to what they should be: %s", reason)
 		return
@@ -202,7 +200,7 @@ func (s *story) compareCopies(row *messages.VolumeRow) {
 	}
 }
 
-// watchCopied tells how much of volumes goes over the network from now on.
+// watchCopied calls see with the size of each piece of a volume that crosses the network from now on.
 func (s *story) watchCopied(see func(bytes int)) {
 	s.world.Tap(func(_, _ model.NodeID, message string, size int) {
 		if strings.HasSuffix(message, ".ReadVolumeReply") {

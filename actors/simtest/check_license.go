@@ -2,8 +2,8 @@ package simtest
 
 import "time"
 
-// checkLicense: the clocks are right again, so whatever they said, the licence of the
-// cluster, which is valid for a year, goes on. Clusters of version 1 took the end of a licence for final.
+// checkLicense checks that the cluster's one-year licence is valid once the clocks are right again. It skips upgrade
+// runs, because cluster version 1 treats an expiry as final.
 func (s *story) checkLicense() {
 	if s.params.Upgrade {
 		return

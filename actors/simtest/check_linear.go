@@ -23,7 +23,7 @@ type pair [2]register
 
 // checkLinear checks invariants 2, 3 and 9. For each group, the history is that of two registers, writes take effect in
 // the order of their versions, and the writes of a burst in the order in which they were sent. Refused operations are
-// left out: should one take effect all the same, a read shows a value that no state explains.
+// left out: if one takes effect anyway, a read shows a value that no state explains.
 func checkLinear(history []operation) []string {
 	var bad []string
 	for g := range groups {
@@ -39,7 +39,7 @@ func checkLinear(history []operation) []string {
 	return bad
 }
 
-// tell lists a history for a person.
+// tell formats a history for display.
 func tell(ops []operation) string {
 	var b strings.Builder
 	for _, o := range ops {
@@ -92,7 +92,7 @@ func refusedForGood(o output) bool {
 	return true
 }
 
-// step1 lists the states that may follow s when in gave out.
+// step1 returns the states that can follow s if the operation in had the result out.
 func step1(s pair, in input, out output) []pair {
 	r := s[in.path]
 	switch in.kind {
@@ -115,7 +115,7 @@ func step1(s pair, in input, out output) []pair {
 	return next
 }
 
-// conditionMet lists the possible judgements: both where the version is not known.
+// conditionMet returns the possible results of the operation's condition: both, if the version is unknown.
 func conditionMet(r register, in input) []bool {
 	switch {
 	case in.mustNotExist:

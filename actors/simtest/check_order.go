@@ -9,7 +9,8 @@ import "slices"
 // takes exponential time. Three facts keep the search small without losing an order:
 //
 //   - Versions are log indexes, so the acknowledged writes have one order.
-//   - Of two ways to the same state, a way that has used only some of the other's unanswered writes is at least as good.
+//   - If two paths reach the same state, and one uses a subset of the other's unanswered writes, it is at least as
+//     good.
 //   - Unanswered writes that differ only in values that nobody read are interchangeable: the oldest is used first.
 type orderSearch struct {
 	ops     []operation
@@ -47,7 +48,7 @@ func newOrderSearch(history []operation) *orderSearch {
 	return s
 }
 
-// sentBefore reports whether a and b are of one burst, and a was sent first. Two bursts may go different ways.
+// sentBefore reports whether a and b are of one burst, and a was sent first. Two bursts may use different gateways.
 func sentBefore(a, b operation) bool {
 	x, y := a.in.burst, b.in.burst
 	return x.client == y.client && x.number == y.number && x.place < y.place

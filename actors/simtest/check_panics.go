@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// panics is a log handler that turns a panic of an actor or of its offloaded work
-// into a violation: a restart would hide it. Failures that the story itself throws
-// in do not pass here.
+// panics is a log handler that turns a panic of an actor or of its offloaded work into a violation: a restart would
+// hide it. Failures injected by the story do not pass here.
 type panics struct {
 	slog.Handler
 	story *story
@@ -19,7 +18,7 @@ func (p panics) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelError || p.Handler.Enabled(ctx, level)
 }
 
-// Handle looks at the record and hands it on.
+// Handle reports a record of a panic as a violation, and passes every record on.
 func (p panics) Handle(ctx context.Context, r slog.Record) error {
 	if strings.Contains(r.Message, "panicked") {
 		text := r.Message

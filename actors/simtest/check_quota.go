@@ -11,8 +11,8 @@ import (
 	"tiercel/messages"
 )
 
-// lookAtQuota checks invariant 5 in a catalog: usage is above a limit only as far as it
-// was when the limit was set, and is what the files come to.
+// lookAtQuota checks invariant 5 in a catalog: usage never exceeds the greater of the limit and the usage when the
+// limit was set, and it equals the sum of the files.
 func (s *story) lookAtQuota(h *host) {
 	place := placeOf(h.catalog)
 	if h.quotaAt == place {
@@ -32,8 +32,8 @@ func (s *story) lookAtQuota(h *host) {
 	}
 }
 
-// scheduleQuotas has an operator limit the clients' tenant in every third run with
-// faults, change the limit, and take it away.
+// scheduleQuotas schedules operator requests that set, verify and remove the clients' quota, in every third run with
+// faults.
 func (s *story) scheduleQuotas(horizon time.Duration) {
 	if s.params.Seed%3 != 1 || len(s.params.Faults) == 0 {
 		return
@@ -56,8 +56,8 @@ func (s *story) scheduleQuotas(horizon time.Duration) {
 	}
 }
 
-// checkReserved waits until nothing is reserved any more, for nobody writes any more,
-// and has the master verify what is counted.
+// checkReserved checks that all quota reservations are released after the last write, and has the master verify the
+// usage counters.
 func (s *story) checkReserved() {
 	if !s.quotas {
 		return
@@ -73,7 +73,7 @@ func (s *story) checkReserved() {
 	}
 }
 
-// auditor asks again and again how the tenants stand.
+// auditor polls the tenants' reservations and usage.
 type auditor struct {
 	story    *story
 	reserved int64
@@ -83,7 +83,7 @@ type auditor struct {
 
 type auditDue struct{}
 
-// Receive asks, and looks at what is answered.
+// Receive sends the polls and checks the replies.
 func (a *auditor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:

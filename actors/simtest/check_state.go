@@ -10,23 +10,22 @@ import (
 	"tiercel/messages"
 )
 
-// watched is what is looked at again and again while a run goes on.
+// watched is the state of the checkers that run periodically during a run.
 type watched struct {
-	masters map[model.Epoch]string // who said to be master of an epoch
+	masters map[model.Epoch]string // the master of each epoch
 	hashes  map[at][]byte          // state by generation of the node and applied index
-	missed  map[string]uint64      // newest transition looked at, by node
+	missed  map[string]uint64      // newest transition checked, by node
 	copies  copiesWatch
 }
 
-// at is a place in the log: after a take-over by hand two nodes may be at one index
-// of different ones.
+// at is a position in the log. After a manual takeover, the same index can exist in two generations.
 type at struct{ generation, index uint64 }
 
 func newWatched() watched {
 	return watched{masters: make(map[model.Epoch]string), hashes: make(map[at][]byte), missed: make(map[string]uint64)}
 }
 
-// keepWatch looks at every catalog and every worker's epoch in short intervals.
+// keepWatch checks every catalog and every worker's epoch in short intervals.
 func (s *story) keepWatch() {
 	s.world.At(7*time.Millisecond, func() {
 		for _, h := range s.living() {
@@ -40,7 +39,7 @@ func (s *story) keepWatch() {
 
 func (s *story) look(h *host) {
 	if h.data != nil {
-		// Invariant 4: what a worker has obeyed never goes back, over restarts too.
+		// Invariant 4: a worker's highest epoch never decreases, even across restarts.
 		if e := h.data.Dir.Identity().HighestEpoch; e.Less(h.epoch) {
 			s.violate("%s had obeyed epoch %v and is back at %v", h.name, h.epoch, e)
 		} else {
@@ -70,8 +69,8 @@ func (s *story) look(h *host) {
 	s.lookAtCopies(h.catalog)
 }
 
-// lookAtHealth checks what can be seen of invariant 8 in the rows: whole missed
-// intervals at exactly the table's steps.
+// lookAtHealth checks the part of invariant 8 that the rows show: a worker's state worsens at exactly the numbers of
+// missed intervals in missedAt.
 func (s *story) lookAtHealth(c *rules.Catalog) {
 	nodes, rows := c.Workers()
 	for i, row := range rows {

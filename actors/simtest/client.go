@@ -17,13 +17,12 @@ import (
 const (
 	clientTenant  = "default"
 	clientBudget  = 3 * time.Second
-	clientTimeout = 5 * time.Second // longer than the budget: the gateway speaks first if it can
+	clientTimeout = 5 * time.Second // longer than the budget, so that the gateway can reply first
 	keyedAttempts = 8
 	maxBlobBytes  = 3000
 )
 
-// client is an actor that does one step after the other, most of them one operation, and
-// writes history.
+// client is an actor that runs steps in sequence and records them in the history. Most steps are one operation.
 type client struct {
 	story   *story
 	number  int
@@ -34,9 +33,9 @@ type client struct {
 	now     *step
 	again   *step // waits to be repeated
 	bursts  int
-	life    string            // of the gateway that was asked
+	life    string            // node and incarnation of the gateway in use
 	seen    map[string]uint64 // newest version this client saw, by path
-	shown   map[string]uint64 // newest applied index each gateway's life has shown it
+	shown   map[string]uint64 // highest applied index seen, by gateway incarnation
 }
 
 // step is the operation under way, which may take several messages.
@@ -194,7 +193,7 @@ func (c *client) send(ctx *runtime.Context) {
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
 
-// gateway is that of the host this client uses, or of another when that is gone.
+// gateway returns the gateway of this client's host, or of another host if that one is gone.
 func (c *client) gateway(ctx *runtime.Context) *actor.PID {
 	entry := c.story.hosts[c.at]
 	if entry.gone {
@@ -238,7 +237,7 @@ func (c *client) onMutation(ctx *runtime.Context, m *messages.MutationReply) {
 	c.written(ctx, m.Header, output{version: m.Result.GetVersion()})
 }
 
-// written takes the outcome of a write.
+// written records the outcome of a write.
 func (c *client) written(ctx *runtime.Context, h *messages.Header, out output) {
 	if b := c.now.burst; b != nil && !b.settle(h.GetRequest(), out, c.story.world.Elapsed()) {
 		return // others are under way
@@ -283,7 +282,7 @@ func (c *client) onStat(ctx *runtime.Context, m *messages.StatReply) {
 	}
 }
 
-// checkShown: a gateway never shows an index older than one it has shown.
+// checkShown checks that the applied index in a gateway's replies never decreases.
 func (c *client) checkShown(m *messages.StatReply) {
 	if m.Applied == 0 {
 		return
@@ -297,7 +296,7 @@ func (c *client) checkShown(m *messages.StatReply) {
 	c.shown[c.life] = max(c.shown[c.life], m.Applied)
 }
 
-// refusal sorts an error: some say for certain that nothing happened.
+// refusal converts an error to an output. Every code but outcome_unknown promises that nothing happened.
 func refusal(e *messages.Error) output {
 	if e.Code == string(model.CodeOutcomeUnknown) {
 		return output{unknown: true}
@@ -305,7 +304,7 @@ func refusal(e *messages.Error) output {
 	return output{code: e.Code}
 }
 
-// finish writes the operation down and pauses before the next.
+// finish records the operation and pauses before the next.
 func (c *client) finish(ctx *runtime.Context, out output) {
 	s := c.now
 	if s.keyed != "" && s.tries < keyedAttempts && (out.unknown || retriable(out.code)) {

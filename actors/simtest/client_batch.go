@@ -26,7 +26,7 @@ func (c *client) prepareBatch(s *step) {
 	}
 }
 
-// onBatch takes the outcome of each item, as that of a put of its own.
+// onBatch records the outcome of each item like that of a separate put.
 func (c *client) onBatch(ctx *runtime.Context, m *messages.PutBatchReply) {
 	if !c.mine(m.Header) {
 		return
@@ -63,7 +63,7 @@ func (c *client) onBatch(ctx *runtime.Context, m *messages.PutBatchReply) {
 	c.finish(ctx, output{})
 }
 
-// finishBatch writes the items down. Those that have no outcome of their own share out.
+// finishBatch records the items in the history. An item without its own outcome gets out.
 func (c *client) finishBatch(s *step, out output) {
 	for _, o := range s.items {
 		if o.out == (output{}) {

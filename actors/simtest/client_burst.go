@@ -13,8 +13,8 @@ import (
 
 const maxBurst = 6
 
-// burst is where a write stands among those that its client sent to one gateway, for one
-// path, without waiting for answers: they take effect in this order (invariant 9).
+// burst is a write's position in a burst: writes to one path that a client sends to one gateway without waiting for
+// replies. They must take effect in this order (invariant 9).
 type burst struct{ client, number, place int }
 
 // pipelined are the writes of one burst: each has a request of its own.
@@ -53,7 +53,7 @@ func (c *client) prepareBurst(s *step) {
 	}
 }
 
-// sendBurst sends all of them at once.
+// sendBurst sends all writes of the burst at once.
 func (c *client) sendBurst(ctx *runtime.Context) {
 	b, to := c.now.burst, c.gateway(ctx)
 	b.first, b.left = c.request+1, len(b.sent)
@@ -69,7 +69,7 @@ func (b *pipelined) waitsFor(request uint64) bool {
 	return request >= b.first && request < b.first+uint64(len(b.sent)) && b.sent[request-b.first].ret == 0
 }
 
-// settle takes the outcome of one write, and reports whether it was the last.
+// settle records the outcome of one write, and reports whether it was the last.
 func (b *pipelined) settle(request uint64, out output, now time.Duration) bool {
 	o := &b.sent[request-b.first]
 	o.out, o.ret = out, int64(now)
@@ -77,9 +77,9 @@ func (b *pipelined) settle(request uint64, out output, now time.Duration) bool {
 	return b.left == 0
 }
 
-// finishBurst writes the operations down; those without an answer are unknown.
+// finishBurst records the operations; those without an answer are unknown.
 func (c *client) finishBurst(s *step) {
-	// A network that changes the order of messages lets the gateway see another one.
+	// If the network reorders messages, the gateway may see the writes in another order.
 	ordered := !c.story.chaotic && c.story.chaosEnded < time.Duration(s.op.call)
 	for _, o := range s.burst.sent {
 		o.call = s.op.call

@@ -11,7 +11,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Fault is one kind of trouble.
+// Fault is one kind of injected fault.
 type Fault struct {
 	Name string
 	many bool // needs more than one node
@@ -63,7 +63,7 @@ func FaultNames() []string {
 	return names
 }
 
-// FaultsNamed returns the faults of which each name is part, all for none.
+// FaultsNamed returns the faults whose name contains one of names, or all faults if names is empty.
 func FaultsNamed(names []string, nodes int) ([]Fault, error) {
 	var out []Fault
 	for _, f := range faults {
@@ -127,7 +127,7 @@ func (s *story) fillDisk() {
 	s.world.At(s.duration(50*time.Millisecond, 2*time.Second), func() { h.node.FS().SetCapacity(0) })
 }
 
-// actorPaths are those that may fail: their supervisor restarts them.
+// actorPaths lists the actors that failActor may crash. Their supervisors restart them.
 var actorPaths = []string{
 	"node/log", "node/catalog", "node/worker", "node/gateway", "node/member",
 	"node/master/coordinator", "node/master/controller", "node/master/compactor", "node/master/bursar", "node/master",
@@ -154,8 +154,7 @@ func (s *story) cutClient() {
 }
 
 func (s *story) chaos() {
-	// Nothing doubles what a client says to its gateway, neither HTTP nor the edge:
-	// a second Put is a second write. Lost and reordered are what can happen.
+	// No duplicates: neither HTTP nor the edge duplicates a client's request, and a second Put would be a second write.
 	s.setChaos(sim.Chaos{Drop: 0.05, Reorder: 0.1})
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), func() { s.setChaos(sim.Chaos{}) })
 }
@@ -180,10 +179,10 @@ func (s *story) cutFor(pairs [][2]*host, d time.Duration) {
 	})
 }
 
-// partitionSpan is how long a cut lasts: from a blink to an evacuation.
+// partitionSpan draws the duration of a cut. The longest ones trigger an evacuation.
 func (s *story) partitionSpan() time.Duration { return s.duration(100*time.Millisecond, 8*time.Second) }
 
-// cutOff parts a node from all others; its clients still reach it.
+// cutOff partitions a node from all others; its clients still reach it.
 func (s *story) cutOff(h *host) {
 	var pairs [][2]*host
 	for _, other := range s.living() {
@@ -194,7 +193,7 @@ func (s *story) cutOff(h *host) {
 	s.cutFor(pairs, s.partitionSpan())
 }
 
-// cutOneWay lets a node hear others and not be heard, or the other way round.
+// cutOneWay cuts either the outgoing or the incoming direction between a node and some of its peers.
 func (s *story) cutOneWay() {
 	h, hears := s.masterOrAny(), s.world.Rand().IntN(2) == 0
 	var pairs [][2]*host
@@ -258,8 +257,8 @@ func (s *story) jumpClock() {
 	s.world.At(s.partitionSpan(), func() { h.node.SetWallClock(0) })
 }
 
-// replace takes a machine away for good, once in a run and only where a quorum
-// and a second copy remain, and adds an empty one under a new identity.
+// replace destroys a machine and adds an empty one with a new identity. It does so at most once in a run, and only if a
+// quorum and a second copy remain. Otherwise it crashes a node.
 func (s *story) replace() {
 	if s.replaced || len(s.living()) < 4 {
 		s.crash(s.anyHost(), false)
@@ -272,7 +271,7 @@ func (s *story) replace() {
 	s.world.At(s.duration(100*time.Millisecond, 2*time.Second), func() { s.addHost() })
 }
 
-// schedule draws what goes wrong, and when.
+// schedule draws the faults of a run and their times.
 func (s *story) schedule(random *rand.Rand, horizon time.Duration) {
 	allowed := s.params.Faults
 	for n := range s.params.FaultCount {
@@ -280,7 +279,7 @@ func (s *story) schedule(random *rand.Rand, horizon time.Duration) {
 			return
 		}
 		f := allowed[random.IntN(len(allowed))]
-		if n == 0 { // by turns, so that as many seeds as there are kinds have them all
+		if n == 0 { // the first fault rotates with the seed, so that consecutive seeds cover all kinds
 			f = allowed[s.params.Seed%uint64(len(allowed))]
 		}
 		s.world.At(time.Duration(random.Int64N(int64(horizon))), func() {
@@ -293,7 +292,7 @@ func (s *story) schedule(random *rand.Rand, horizon time.Duration) {
 	}
 }
 
-// DescribeFired lists what fired how often, in the order of the faults.
+// DescribeFired lists how often each fault fired, in the order of the faults.
 func DescribeFired(fired map[string]int) string {
 	var b strings.Builder
 	for _, f := range faults {

@@ -37,16 +37,16 @@ func (s *story) tell(msg proto.Message) {
 	host.System().Root.Send(s.operator.Local("operator"), outgoing{to: s.operator.Peer(h.name, gatewayPath), msg: msg})
 }
 
-// outgoing lets an actor send something.
+// outgoing tells the operator actor to send a request.
 type outgoing struct {
 	to  *actor.PID
 	msg proto.Message
 }
 
-// operator asks as a person would, and hears the answers.
+// operator is the actor that sends an operator's requests. It ignores the replies.
 type operator struct{}
 
-// Receive passes questions on.
+// Receive sends each outgoing request.
 func (o *operator) Receive(ctx *runtime.Context, msg any) {
 	if m, ok := msg.(outgoing); ok {
 		ctx.Request(m.to, m.msg)
@@ -71,8 +71,8 @@ func (s *story) drain() {
 
 func (s *story) rebalance() { s.tell(&messages.StartRebalance{Header: s.header()}) }
 
-// flip changes a byte of a copy on one disk, where another whole copy is on a disk
-// that is there: what one disk lies about must be mended from the others.
+// flip corrupts one byte of a copy. It picks a volume that has another verified copy on a running host, so that repair
+// must succeed.
 func (s *story) flip() {
 	c := s.catalogAt(0)
 	if c == nil {
@@ -84,7 +84,7 @@ func (s *story) flip() {
 		if row.State == messages.VolumeState_OPEN {
 			end = row.CommittedEnd
 		}
-		// What is committed of an open volume is on every member in tier 1 only.
+		// Only in tier 1 are the committed bytes of an open volume on every member.
 		if end <= volume.DataStart || row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) {
 			continue
 		}
@@ -102,7 +102,7 @@ func (s *story) flip() {
 			name, at := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+int64(s.world.Rand().IntN(int(end-volume.DataStart)))
 			choices = append(choices, func() {
 				if err := h.node.FS().Damage(name, at); err == nil {
-					s.lied[row.Id] = m.Node // one disk lies about a volume, not all of them
+					s.lied[row.Id] = m.Node // corrupt at most one copy of each volume
 					s.flipped = true
 					s.count("byte flipped")
 					if row.State == messages.VolumeState_OPEN {
@@ -117,14 +117,14 @@ func (s *story) flip() {
 	}
 }
 
-// undrain ends what is left of drains, so that the cluster can come to rest.
+// undrain cancels the remaining drains, so that the cluster can become idle.
 func (s *story) undrain() {
 	for _, node := range s.drained {
 		s.tell(&messages.DrainWorker{Header: s.header(), Node: node, Cancel: true})
 	}
 }
 
-// scrubAll has every copy checked, once nothing else goes wrong any more.
+// scrubAll runs a scrub after the faults have ended, if any copy was corrupted.
 func (s *story) scrubAll() {
 	s.undrain()
 	if !s.flipped {

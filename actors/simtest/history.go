@@ -32,7 +32,7 @@ type input struct {
 	burst        burst  // zero: it was sent alone
 }
 
-// output is what came back. unknown: nothing certain did.
+// output is the result of an operation. If unknown is set, the operation may or may not have taken effect.
 type output struct {
 	unknown bool
 	code    string // of a refusal
@@ -50,7 +50,7 @@ type operation struct {
 	call, ret int64
 }
 
-// blob is the content that stands for a value: anyone can make it again.
+// blob returns deterministic content for a value.
 func blob(value string, size int) []byte {
 	r := rand.New(rand.NewPCG(xxhash.Sum64String(value), uint64(size)))
 	b := make([]byte, size)
@@ -60,7 +60,7 @@ func blob(value string, size int) []byte {
 	return b
 }
 
-// values finds a value again by what the catalog says of its content.
+// values finds a value by the checksum and size of its content.
 type values struct {
 	byContent map[contentKey]string
 }

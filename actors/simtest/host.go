@@ -21,7 +21,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// host is one node of the story: a machine, and what its newest process holds.
+// host is one node of the story: a machine, and the state of its latest process.
 type host struct {
 	story   *story
 	name    model.NodeID
@@ -33,14 +33,14 @@ type host struct {
 	ready   bool
 	reason  string
 	gone    bool          // replaced: it will never come back
-	since   time.Duration // of the world, when this life began
+	since   time.Duration // world time of the last boot
 	epoch   model.Epoch
 	tune    func(*actors.Options)        // of this host alone
-	join    func(*story, *host) []string // what it is told as --join; nil: joinList
+	join    func(*story, *host) []string // returns its --join list; nil: joinList
 	// disowned is the Raft id under which this host has a log that is not the cluster's any more.
 	disowned uint64
 	older    bool // its program knows the first cluster version only
-	quotaAt  at   // of the catalog whose usage was looked at last
+	quotaAt  at   // catalog position of the last quota check
 }
 
 // Intervals of a simulated cluster: short, so that ten missed ones fit into a run.
@@ -49,7 +49,7 @@ const (
 	masterHeartbeatInterval = 100 * time.Millisecond
 )
 
-// ordinaryDelay is the way of one message over a healthy link.
+// ordinaryDelay is the latency of one message over a healthy link.
 var ordinaryDelay = sim.Span{Min: 50 * time.Microsecond, Max: 2 * time.Millisecond}
 
 var diskTypes = [...]string{"nvme", "ssd", "hdd"}
@@ -71,7 +71,7 @@ func (s *story) addHostWith(disk *vfs.MemFS) *host {
 	return h
 }
 
-// boot opens what the disk kept and starts the one tree.
+// boot opens the data directory and starts the actor tree.
 func (h *host) boot(rt runtime.Runtime) error {
 	h.ready, h.catalog, h.data, h.since = false, nil, nil, h.story.world.Elapsed()
 	data, err := actors.OpenData(rt.FS(), randomReader{h.story.random}, h.number > 1)
@@ -136,7 +136,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	return opt
 }
 
-// level is that of the licence which a cluster is founded with.
+// level returns the licence level with which the cluster is founded.
 func (s *story) level() license.Level {
 	if s.params.License == "" {
 		return license.Enterprise
@@ -144,7 +144,7 @@ func (s *story) level() license.Level {
 	return s.params.License
 }
 
-// manyNodes are the settings of a cluster.
+// manyNodes sets the options for a cluster of several nodes.
 func (s *story) manyNodes(h *host, opt *actors.Options) {
 	opt.Tick = masterHeartbeatInterval / 10
 	opt.HeartbeatInterval = heartbeatInterval
@@ -165,7 +165,7 @@ func (r randomReader) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// keepUp is the operator's service manager: it starts again what has ended.
+// keepUp restarts the node whenever it is down, like a service manager.
 func (h *host) keepUp() {
 	w := h.story.world
 	w.At(50*time.Millisecond, func() {
@@ -189,8 +189,7 @@ func (h *host) keepUp() {
 	})
 }
 
-// noteHalt looks at why the node ended itself: damage is a violation, for nothing
-// here damages what was synced.
+// noteHalt checks why the node halted. Corruption is a violation, because no fault should stop a node that way.
 func (h *host) noteHalt() {
 	if err := h.node.Halted(); err != nil {
 		h.story.count("halted by itself")
@@ -200,7 +199,7 @@ func (h *host) noteHalt() {
 	}
 }
 
-// holders are the hosts that, as the master has it, hold the log.
+// holders returns the running hosts that are members of the log according to the master.
 func (s *story) holders() []*host {
 	m := s.master()
 	if m == nil || m.conf == nil {
@@ -226,7 +225,7 @@ func (s *story) living() []*host {
 	return out
 }
 
-// anyHost draws one that has not been replaced.
+// anyHost draws a host that has not been replaced.
 func (s *story) anyHost() *host {
 	living := s.living()
 	return living[s.world.Rand().IntN(len(living))]
@@ -298,7 +297,7 @@ func wantedVoters(n int) int {
 	return n
 }
 
-// state tells where everybody is, for a violation.
+// state describes all hosts, for the text of a violation.
 func (s *story) state() string {
 	var b strings.Builder
 	for _, h := range s.living() {

@@ -7,14 +7,14 @@ import (
 	"tiercel/actors/runtime/sim"
 )
 
-// freshAddress is one that no host has had.
+// freshAddress returns an address that no host has had.
 func (s *story) freshAddress() string {
 	s.places++
 	return fmt.Sprintf("10.0.%d.%d:8892", s.places/250, s.places%250+1)
 }
 
-// joinList is what the operator gives a host as --join when it starts, always right at
-// that moment: the addresses of all others, their names, or the name of a single one.
+// joinList returns a current --join list for a starting host. Depending on the seed, it holds the addresses of all
+// other hosts, their names, or a single name.
 func (s *story) joinList(h *host) []string {
 	var list []string
 	for _, other := range s.living() {
@@ -32,8 +32,7 @@ func (s *story) joinList(h *host) []string {
 	return list
 }
 
-// move ends some hosts at once, and gives them other addresses before they start again:
-// new ones, or each other's.
+// move crashes some hosts at once, and gives them other addresses before they start again: new ones, or each other's.
 func (s *story) move(hosts []*host, swap, powerLoss bool) {
 	var had []string
 	for _, h := range hosts {
@@ -49,7 +48,7 @@ func (s *story) move(hosts []*host, swap, powerLoss bool) {
 	}
 }
 
-// moveSome moves all hosts, or as many as come.
+// moveSome moves all hosts, or a random subset.
 func (s *story) moveSome() {
 	hosts, random := slices.Clone(s.living()), s.world.Rand()
 	random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })

@@ -11,7 +11,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// diskState is what a host's disk had at some moment.
+// diskState is a snapshot of a host's disk.
 type diskState struct {
 	disk        *vfs.MemFS
 	incarnation uint64 // starts of the node up to then
@@ -25,7 +25,7 @@ func (h *host) copyDisk() diskState {
 // restoreDisk puts an earlier state back onto the disk of a host that is off.
 func (h *host) restoreDisk(old diskState) {
 	h.node.ReplaceDisk(old.disk.Copy(), old.incarnation)
-	h.epoch = model.Epoch{} // the checker's memory is that of the disk
+	h.epoch = model.Epoch{} // the highest epoch goes back with the disk
 	h.story.count("disk restored")
 }
 
@@ -58,11 +58,11 @@ func (h *host) cutLog() error {
 	return nil
 }
 
-// fragileFor is how long a cluster needs for a voter that has forgotten something.
+// fragileFor is how long a cluster needs to recover after a voter has lost log entries.
 const fragileFor = 4 * time.Second
 
-// restoreLog puts the log of a voter back to an earlier state, while all others are there: what it
-// has forgotten is then on a majority of the others.
+// restoreLog rolls a voter's log back to an earlier state while all other nodes are up, so that a majority still holds
+// the lost entries.
 func (s *story) restoreLog() {
 	if len(s.living()) == 2 {
 		s.restoreMastersLog()
@@ -70,7 +70,7 @@ func (s *story) restoreLog() {
 	}
 	h := s.anyHost()
 	if !h.node.Up() || len(s.living()) < 3 || s.params.NoFailover || !h.votes() {
-		return // without a log before there is nothing to put back
+		return // only a running voter has a log to roll back
 	}
 	old := h.copyDisk()
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), func() {
@@ -91,8 +91,9 @@ func (s *story) putLogBack(h *host, old diskState) {
 	s.count("log put back")
 }
 
-// restoreMastersLog does the same with the only voter, at a moment when its standby has all that it has. The earlier
-// log must know of the standby: otherwise the master asks nobody, leads, and the standby makes the newer changes again.
+// restoreMastersLog rolls back the log of the only voter, at a moment when its standby has caught up. The earlier log
+// must already list the standby. Otherwise the master would lead without consulting it, and the standby would have to
+// replay the newer changes.
 func (s *story) restoreMastersLog() {
 	h := s.masterOrAny()
 	if !h.node.Up() || s.standby() == nil {
@@ -114,7 +115,7 @@ func (s *story) restoreMastersLog() {
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), look)
 }
 
-// putBack replaces what is in directories of a stopped host by what was there before.
+// putBack replaces the content of dirs on a stopped host with their content in old.
 func (h *host) putBack(old *vfs.MemFS, dirs ...string) error {
 	fs := h.node.FS()
 	for _, dir := range dirs {

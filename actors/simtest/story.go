@@ -21,7 +21,7 @@ type Params struct {
 	Still      bool          // nothing is rebalanced or compacted by itself
 	License    license.Level // that the cluster is founded with; empty: enterprise
 	NoFailover bool          // one voter and a standby, whatever the number of nodes
-	NoArchive  bool          // nothing but what the test does is written
+	NoArchive  bool          // turns the catalog archive off
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.
 	ArchiveEvery time.Duration
 	Clients      int
@@ -59,27 +59,27 @@ type story struct {
 	history  []operation
 	fired    map[string]int
 	bad      []string
-	seen     map[string]bool // violations told already
+	seen     map[string]bool // violations reported already
 	working  int
 	calm     bool              // no more faults
-	fragile  time.Duration     // no other fault before: a voter has forgotten something, and the rest must be there
+	fragile  time.Duration     // no faults until then: a voter has lost log entries
 	powerCut bool              // unsynced data may be gone: tier 3 may have lost some
-	replaced bool              // a disk is gone for good: so may single copies be
+	replaced bool              // a disk is gone, and with it any single copies
 	limited  bool              // the cluster has a background limit
 	added    int               // machines, beside those that replace others
 	places   int               // addresses given to hosts so far
 	drained  []string          // nodes
-	lied     map[uint64]string // whose disk lies about a volume
-	scrubbed bool              // nobody's does any more
+	lied     map[uint64]string // node with the corrupted copy, by volume
+	scrubbed bool              // the final scrub has run
 	operator runtime.Runtime
 	calmAt   uint64 // log index at which the faults had ended
 	batches  bool   // clients send some of their puts together
 	// pipelined: clients send some of their writes to one path without waiting for answers.
 	pipelined  bool
 	chaotic    bool          // messages are lost and reordered
-	chaosEnded time.Duration // the last time
+	chaosEnded time.Duration // when chaos last ended
 	quotas     bool          // an operator limits the clients' tenant
-	flipped    bool          // bytes of a copy were changed under its worker
+	flipped    bool          // a copy was corrupted
 	watch      watched
 }
 
@@ -161,9 +161,8 @@ func (s *story) violate(format string, args ...any) {
 	s.bad = append(s.bad, fmt.Sprintf("at %v: ", s.world.Elapsed())+text)
 }
 
-// settle ends the faults and checks what must hold then (invariants 1, 11, 12):
-// every node serves again, everybody gets an answer, and after one more power
-// loss of all nodes everything acknowledged is there.
+// settle ends the faults and checks what must hold then (invariants 1, 11, 12): every node serves again, every client
+// gets an answer, and after one more power loss of all nodes everything acknowledged is there.
 func (s *story) settle() {
 	s.calm = true
 	s.heal()
@@ -199,7 +198,7 @@ func (s *story) settle() {
 	s.bad = append(s.bad, checkLinear(s.history)...)
 }
 
-// hanging reports whether a disk still does: that ends by itself.
+// hanging reports whether any disk still hangs. A hang ends by itself.
 func (s *story) hanging() bool {
 	return slices.ContainsFunc(s.living(), func(h *host) bool { return h.node.DiskHangs() })
 }
@@ -243,7 +242,7 @@ type reader struct {
 	next int
 }
 
-// Receive drives the reads; the answers are the client's business.
+// Receive starts the next read, and leaves all other messages to the client.
 func (r *reader) Receive(ctx *runtime.Context, msg any) {
 	if _, due := msg.(nextDue); !due {
 		r.client.Receive(ctx, msg)
@@ -258,5 +257,5 @@ func (r *reader) Receive(ctx *runtime.Context, msg any) {
 	r.send(ctx)
 }
 
-// gatewayPath is where clients speak to a node.
+// gatewayPath is the actor to which clients send requests.
 const gatewayPath = actors.GatewayPath

@@ -18,7 +18,7 @@ func (s *story) upgradeOne() {
 	s.crash(h, false)
 }
 
-// checkVersion wants the cluster to work as the newest version that all of its nodes know.
+// checkVersion checks that the cluster reaches the newest version that all of its nodes know.
 func (s *story) checkVersion() {
 	var stand upgrade.Stand
 	if !s.world.RunUntil(func() bool {

@@ -13,16 +13,16 @@ import (
 	"tiercel/cluster/model"
 )
 
-// carrier is what a provider needs around it: an actor system that bears the node's
-// address and hosts nothing else, and a cluster that is never started.
+// carrier is the environment that a provider needs: an empty actor system with the node's address, and a cluster that
+// is never started.
 type carrier struct {
 	provider cluster.ClusterProvider
 	cluster  *cluster.Cluster
-	started  chan bool     // holds one: the provider has started, or failed to
+	started  chan bool     // buffered; receives whether the provider started
 	ended    chan struct{} // closed when it has been shut down
 }
 
-// carry makes a carrier; found hears the addresses of everybody but address itself.
+// carry creates a carrier. It calls found with all registered addresses except address.
 func (f *Finder) carry(address string, found func([]string)) (*carrier, error) {
 	provider, name, err := f.provider()
 	if err != nil {
@@ -44,8 +44,8 @@ func (f *Finder) carry(address string, found func([]string)) (*carrier, error) {
 			return
 		}
 		if len(topology.Left) > 0 {
-			// protoactor never takes back whoever has left. Here a registration that ran
-			// out, in an outage of the service say, may well return.
+			// Protoactor blocks a member that has left for ever. An expired registration may return, for example after
+			// an outage of the service, so reset the block list.
 			c.Remote = remote.NewRemote(system, conf)
 		}
 		found(addressesOf(topology.Members, address))
@@ -53,7 +53,7 @@ func (f *Finder) carry(address string, found func([]string)) (*carrier, error) {
 	return &carrier{provider: provider, cluster: c, started: make(chan bool, 1), ended: make(chan struct{})}, nil
 }
 
-// provider makes that of the service, and says by which name it knows the cluster.
+// provider creates the provider for the configured service, and returns the cluster name to use with it.
 func (f *Finder) provider() (cluster.ClusterProvider, string, error) {
 	switch f.cfg.Kind {
 	case Etcd:
@@ -65,8 +65,8 @@ func (f *Finder) provider() (cluster.ClusterProvider, string, error) {
 	}
 }
 
-// addressesOf are the members' addresses but own, in order, each once. What others
-// have written into the service is not trusted: what is no address is left out.
+// addressesOf returns the members' addresses except own, sorted and without duplicates. The service's content is
+// untrusted, so invalid addresses are skipped.
 func addressesOf(members []*cluster.Member, own string) []string {
 	var out []string
 	for _, m := range members {

@@ -14,8 +14,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// consul registers a service of the cluster's name at the local agent, with a check
-// that runs out after three seconds.
+// consul registers a service of the cluster's name at the local agent, with a check that expires after three seconds.
 func (f *Finder) consul() (cluster.ClusterProvider, string, error) {
 	conf, err := f.consulConfig()
 	if err != nil {
@@ -29,7 +28,7 @@ func (f *Finder) consul() (cluster.ClusterProvider, string, error) {
 }
 
 func (f *Finder) consulConfig() (*api.Config, error) {
-	conf := api.DefaultConfig() // with what the CONSUL_ variables say
+	conf := api.DefaultConfig() // reads the CONSUL_ environment variables
 	if len(f.cfg.Address) > 0 {
 		conf.Address = f.cfg.Address[0]
 	}
@@ -42,9 +41,8 @@ func (f *Finder) consulConfig() (*api.Config, error) {
 	return conf, nil
 }
 
-// lasting mends two ways in which the provider does not last: an agent that has
-// forgotten the service (it removes one that was critical for a minute, after a long
-// pause say) is told again, and the watch, which goes without the token, gets it.
+// lasting works around two gaps in the Consul provider. It registers the service again if the agent has removed it,
+// which happens after a minute of failed checks. It also adds the token to the watch request, which lacks it.
 type lasting struct {
 	base  http.RoundTripper
 	token string
@@ -85,8 +83,7 @@ func (l *lasting) keep(r *http.Request) error {
 	return nil
 }
 
-// again repeats the registration; when it fails, the next update of the check brings
-// the next try.
+// again repeats the registration. If that fails, the next update of the check retries it.
 func (l *lasting) again(update *http.Request) {
 	l.mu.Lock()
 	kept, body := l.registration, l.body
@@ -97,6 +94,6 @@ func (l *lasting) again(update *http.Request) {
 	r := kept.Clone(update.Context())
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	if resp, err := l.base.RoundTrip(r); err == nil {
-		_ = resp.Body.Close() // nothing of it is wanted
+		_ = resp.Body.Close() // the response is not needed
 	}
 }

@@ -16,43 +16,43 @@ import (
 	"tiercel/cluster/model"
 )
 
-// The services that can be asked.
+// The supported services.
 const (
 	Etcd       = "etcd"
 	Consul     = "consul"
 	Kubernetes = "kubernetes"
 )
 
-// Config says which service is asked. Credentials come from where the service's own
-// tools look for them: ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and
-// ETCDCTL_KEY; CONSUL_HTTP_TOKEN, CONSUL_CACERT and so on; the service account of the pod.
+// Config selects the service. Credentials come from where the service's own tools look for them: ETCDCTL_USER,
+// ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY; CONSUL_HTTP_TOKEN, CONSUL_CACERT and so on; the
+// service account of the pod.
 type Config struct {
 	Kind    string   // Etcd, Consul or Kubernetes
-	Address []string // host:port or URL; of etcd any number, of Consul one; none: the service's default
+	Address []string // host:port or URL; at most one for Consul; empty for the service's default
 	Name    string   // nodes that register under the same name find each other
 	Log     *slog.Logger
 	// API names the Kubernetes API server; nil: that of the pod this process runs in.
 	API *rest.Config
 }
 
-// Times of asking.
+// Intervals and timeouts.
 const (
-	repeatEvery = 10 * time.Second // what is known is told again
+	repeatEvery = 10 * time.Second // between reports of unchanged addresses
 	retryEvery  = 5 * time.Second  // after a failed start
-	slowStart   = 10 * time.Second // then it is said that nobody answers
-	settleTime  = 2 * time.Second  // for others to show, once the service was reached
+	slowStart   = 10 * time.Second // until a warning that the service does not answer
+	settleTime  = 2 * time.Second  // Look's wait for nodes, once the service was reached
 	stopTime    = 3 * time.Second
 )
 
-// maxAddresses bounds what is told: a few are enough to find the rest.
+// maxAddresses limits the addresses in one report. A few are enough to find the other nodes.
 const maxAddresses = 64
 
-// Finder is one node's use of a service.
+// Finder registers one node with a service and finds the others.
 type Finder struct {
 	cfg     Config
 	reached atomic.Bool // the service has answered
 	stop    chan struct{}
-	changed chan struct{} // holds one
+	changed chan struct{} // buffer of one
 
 	mu      sync.Mutex
 	latest  []string
@@ -61,7 +61,7 @@ type Finder struct {
 	looked  *carrier // of the last Look
 }
 
-// New checks cfg and the environment; nothing is asked yet. Errors: invalid_argument.
+// New checks cfg and the environment, without contacting the service. Errors: invalid_argument.
 func New(cfg Config) (*Finder, error) {
 	const op = "discovery"
 	switch {
@@ -130,8 +130,8 @@ func (f *Finder) run(address string) {
 	}
 }
 
-// lookIsOver waits until nothing of a Look can take back what is registered from now on;
-// false when this node stops before.
+// lookIsOver waits until the provider of the last Look has shut down, because its shutdown could remove a new
+// registration. It returns false if the Finder stops first.
 func (f *Finder) lookIsOver() bool {
 	f.mu.Lock()
 	looked := f.looked
@@ -147,7 +147,7 @@ func (f *Finder) lookIsOver() bool {
 	}
 }
 
-// found takes over who is registered.
+// found records the registered addresses and signals a change.
 func (f *Finder) found(addresses []string) {
 	f.mu.Lock()
 	same := f.known && slices.Equal(f.latest, addresses)
@@ -177,16 +177,15 @@ func (f *Finder) repeat(tell func([]string)) {
 		latest := slices.Clone(f.latest)
 		f.mu.Unlock()
 		if len(latest) > 0 {
-			// Not everybody asks the same ones.
+			// Shuffle, so that nodes do not all contact the same peers.
 			rand.Shuffle(len(latest), func(i, j int) { latest[i], latest[j] = latest[j], latest[i] })
 			tell(latest[:min(len(latest), maxAddresses)])
 		}
 	}
 }
 
-// Look asks once who is registered, without registering: none when the service
-// answers and nobody has shown for two seconds. Errors: unavailable when it does not
-// answer before ctx ends.
+// Look returns the registered addresses, without registering this node. It returns none if the service answers and
+// shows no node for two seconds. Errors: unavailable if the service does not answer before ctx ends.
 func (f *Finder) Look(ctx context.Context) ([]string, error) {
 	found, failed := make(chan []string, 1), make(chan error, 1)
 	c, err := f.carry("127.0.0.1:1", func(addresses []string) {
@@ -198,8 +197,8 @@ func (f *Finder) Look(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, f.unanswered(err)
 	}
-	// The Kubernetes provider takes the labels off the own pod, although nothing was
-	// registered: that must be over before this node registers.
+	// On shutdown the Kubernetes provider removes this pod's labels, even if it registered nothing. That must finish
+	// before this node registers.
 	f.mu.Lock()
 	f.looked = c
 	f.mu.Unlock()
@@ -207,7 +206,7 @@ func (f *Finder) Look(ctx context.Context) ([]string, error) {
 	go func() {
 		err := c.provider.StartClient(c.cluster)
 		if err == nil && f.cfg.Kind == Etcd {
-			f.reached.Store(true) // the others return before they have asked
+			f.reached.Store(true) // the other providers return before they contact the service
 		}
 		c.started <- err == nil
 		failed <- err
@@ -241,7 +240,7 @@ func (f *Finder) unanswered(err error) error {
 	return model.Errorf(model.CodeUnavailable, "discovery", "%s does not answer %s: %w", f.cfg.Kind, where, err)
 }
 
-// Stop takes the registration back, if that can be done within a few seconds.
+// Stop removes the registration, if that can be done within a few seconds.
 func (f *Finder) Stop() {
 	close(f.stop)
 	f.mu.Lock()
@@ -252,8 +251,8 @@ func (f *Finder) Stop() {
 	}
 }
 
-// shutDown ends a provider, and waits for that a few seconds. One that is still about to
-// start is ended after that: those of etcd and Kubernetes panic before they have begun.
+// shutDown stops a provider and waits up to stopTime. It lets a starting provider finish first, because the etcd and
+// Kubernetes providers panic if they are shut down earlier.
 func (f *Finder) shutDown(c *carrier) {
 	done := make(chan error, 1)
 	go func() {
@@ -274,5 +273,5 @@ func (f *Finder) shutDown(c *carrier) {
 	}
 }
 
-// quiet lets the libraries' lines through as debug: what matters is said here.
+// quiet returns a logger that demotes the libraries' output to debug level.
 func (f *Finder) quiet() *slog.Logger { return slog.New(runtime.Demoted(f.cfg.Log.Handler())) }

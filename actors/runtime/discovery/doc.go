@@ -1,16 +1,14 @@
-// Package discovery finds the addresses of other nodes through etcd, Consul or
-// Kubernetes, by protoactor's cluster providers. A node registers its rpc address
-// under a name, and hears of those that did the same.
+// Package discovery finds the addresses of other nodes through etcd, Consul or Kubernetes, by protoactor's cluster
+// providers. A node registers its rpc address under a name, and learns the addresses of the other nodes under that
+// name.
 //
-// It gives addresses, never truth: who belongs to the cluster, who lives and who is
-// master is decided by the log and by the members themselves. So nothing of
-// protoactor's cluster runs here but its provider: no gossip, no grains, no remote.
-// When the service is down, nodes that know each other go on; only a newcomer waits.
+// The addresses are only hints. The log and the nodes themselves decide membership, liveness and the master. Only the
+// provider of protoactor's cluster package runs here, without gossip, grains or remote. While the service is down,
+// nodes that know each other keep working, and only new nodes wait.
 //
 // Invariants:
-//   - Nothing here blocks a node's start, its work or, for more than a few seconds,
-//     its end.
-//   - A service that is down is asked at a bounded rate, and said so once a minute.
+//   - Discovery never blocks a node's start or work, and delays its shutdown by a few seconds at most.
+//   - A service that is down is polled at a bounded rate, and the outage is logged once a minute.
 //
 // Read first: discovery.go, carrier.go; one file for each service.
 package discovery

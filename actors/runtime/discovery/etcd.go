@@ -53,7 +53,7 @@ func (f *Finder) etcdConfig() (clientv3.Config, error) {
 	return conf, nil
 }
 
-// etcdTLS is nil when nothing asks for TLS.
+// etcdTLS returns the TLS config for etcd, or nil if neither the environment nor the endpoints need one.
 func etcdTLS(endpoints []string) (*tls.Config, error) {
 	info := transport.TLSInfo{TrustedCAFile: os.Getenv("ETCDCTL_CACERT"), CertFile: os.Getenv("ETCDCTL_CERT"), KeyFile: os.Getenv("ETCDCTL_KEY")}
 	secure := slices.ContainsFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, "https://") })

@@ -11,8 +11,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// kubernetes labels the own pod and watches for pods of the same label. The service
-// account needs get, patch and watch on pods of its namespace.
+// kubernetes labels this node's pod and watches for pods of the same label. The service account needs get, patch and
+// watch on pods of its namespace.
 func (f *Finder) kubernetes() (cluster.ClusterProvider, string, error) {
 	klog.SetSlogLogger(f.quiet())
 	conf := rest.CopyConfig(f.cfg.API)

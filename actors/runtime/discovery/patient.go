@@ -14,10 +14,10 @@ type patient struct {
 
 	mu    sync.Mutex
 	pause time.Duration // before the next request
-	said  time.Time     // that it does not answer
+	said  time.Time     // when the outage was last logged
 }
 
-// Bounds of the pause, and how often its cause is said.
+// Bounds of the pause, and how often its cause is logged.
 const (
 	minPause = 250 * time.Millisecond
 	maxPause = 5 * time.Second

@@ -16,16 +16,15 @@ import (
 	"tiercel/messages"
 )
 
-// The bulk lane is a gRPC stream on a connection of its own to each peer: bodies
-// never stand before heartbeats and log messages. The server's end is the same
-// port, so the same TLS and the same limits.
+// The bulk lane is a gRPC stream on a separate connection to each peer, so that bodies never delay heartbeats and log
+// messages. It uses the same port as control messages, with the same TLS settings and limits.
 const (
 	bulkMethod      = "/tiercel.v1.Bulk/Carry"
 	bulkWindowBytes = 4 << 20   // of HTTP/2 flow control, per stream
 	bulkWriteBytes  = 256 << 10 // of one write to the socket
-	// bulkQueueBytes may wait for one peer; what is sent beyond is dropped.
+	// bulkQueueBytes limits the bytes queued for one peer. Further messages are dropped.
 	bulkQueueBytes = 128 << 20
-	// bulkSendTimeout ends a stream on which nothing moves.
+	// bulkSendTimeout ends a stream whose send makes no progress.
 	bulkSendTimeout = 20 * time.Second
 )
 
@@ -46,7 +45,7 @@ type bulkLane struct {
 	queue   []*messages.BulkFrame
 	bytes   int
 	wake    chan struct{}
-	back    chan struct{} // the peer was heard while there is a back-off
+	back    chan struct{} // signals that the peer is back, which ends a back-off
 	cancel  context.CancelFunc
 	up      atomic.Bool // there is a connection, as far as is known
 }
@@ -122,14 +121,14 @@ func (l *bulkLane) pop() *messages.BulkFrame {
 	return f
 }
 
-// drop loses everything that waits, as a broken connection does.
+// drop discards all queued frames, as a broken connection would.
 func (l *bulkLane) drop(why string) {
 	for l.pop() != nil {
 		l.node.countDrop(&l.node.counters.UnreachablePeers, l.address, why)
 	}
 }
 
-// run writes until the node stops; a connection that breaks is made again.
+// run sends frames until the node stops, and reconnects after a failure.
 func (l *bulkLane) run(ctx context.Context) {
 	backoff := firstRetry
 	for ctx.Err() == nil {
@@ -156,7 +155,7 @@ func (l *bulkLane) run(ctx context.Context) {
 	}
 }
 
-// connected serves one connection to its end.
+// connected opens a connection and sends frames until it fails.
 func (l *bulkLane) connected(ctx context.Context) error {
 	f := l.next(ctx)
 	if f == nil {
@@ -179,8 +178,8 @@ func (l *bulkLane) connected(ctx context.Context) error {
 		return err
 	}
 	l.up.Store(true)
-	// The peer says nothing on this stream; only its end is awaited. Else a connection
-	// that broke while nothing was sent would swallow the next message.
+	// The peer sends nothing on this stream; this read only detects its end. Otherwise a connection that broke while
+	// idle would lose the next message.
 	go func() {
 		_ = stream.RecvMsg(&messages.BulkFrame{})
 		cancel()
@@ -196,7 +195,7 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	return stream.Context().Err()
 }
 
-// next waits for a frame; nil when ctx ends.
+// next waits for a frame. It returns nil when ctx ends.
 func (l *bulkLane) next(ctx context.Context) *messages.BulkFrame {
 	for {
 		if f := l.pop(); f != nil {
@@ -213,7 +212,7 @@ func (l *bulkLane) next(ctx context.Context) *messages.BulkFrame {
 // isBack ends the back-off of the lane to an address, if there is one.
 func (b *bulks) isBack(address string) {
 	if b.paused.Load() == 0 {
-		return // as almost always; this is asked for every message
+		return // fast path: this runs for every message
 	}
 	b.mu.Lock()
 	l := b.byAddr[address]
@@ -253,7 +252,7 @@ func (n *Node) carry(_ any, stream grpc.ServerStream) error {
 			n.countDrop(&n.counters.RefusedFrames, f.SenderAddress, "bulk frame to "+f.Target)
 			continue
 		}
-		process, _ := n.system.ProcessRegistry.GetLocal(f.Target) // the dead letters, when there is none
+		process, _ := n.system.ProcessRegistry.GetLocal(f.Target) // dead letters, if there is no such actor
 		pid := n.system.NewLocalPID(f.Target)
 		if f.SenderAddress == "" {
 			process.SendUserMessage(pid, f.Envelope)

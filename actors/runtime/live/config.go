@@ -14,8 +14,7 @@ import (
 
 // Limits of the network between nodes.
 const (
-	// batchMessages × MaxMessageBytes is below maxFrameBytes on both sides, or a
-	// batch would be lost without a trace.
+	// batchMessages × MaxMessageBytes must stay below maxFrameBytes on both sides, or batches would be lost silently.
 	batchMessages = 32
 	frameOverhead = 64 << 10 // names and addresses of one batch
 	maxFrameBytes = batchMessages*(runtime.MaxMessageBytes+envelopeOverhead) + frameOverhead
@@ -23,10 +22,10 @@ const (
 	envelopeOverhead = 1 << 10
 	// queueMessages is preallocated per peer; the queue grows beyond it.
 	queueMessages = 256
-	// maxQueuedBytes may wait for one peer; what is sent beyond is dropped.
+	// maxQueuedBytes limits the bytes queued for one peer. Further messages are dropped.
 	maxQueuedBytes = 64 << 20
 
-	keepaliveInterval = 10 * time.Second // the least gRPC lets a client ask for
+	keepaliveInterval = 10 * time.Second // gRPC's minimum for clients
 	keepaliveTimeout  = 5 * time.Second
 	connectTimeout    = 3 * time.Second
 	handshakeTimeout  = 10 * time.Second // of a connection that a peer opens
@@ -36,30 +35,29 @@ const (
 	firstRetry           = 100 * time.Millisecond
 	longestRetry         = time.Second
 
-	// maxOffloads is how many blocking works run at once; more wait.
+	// maxOffloads limits how many offloaded functions run at once. Further ones wait.
 	maxOffloads = 256
 
 	// DefaultStopTimeout bounds Stop when Config does not.
 	DefaultStopTimeout = 10 * time.Second
 )
 
-// Config says what a node runs on.
+// Config configures a live node.
 type Config struct {
 	Node        model.NodeID
 	Incarnation uint64 // grows with every start of this node
 	FS          vfs.FS
 	Log         *slog.Logger // nil: slog.Default()
 
-	// RPC is the host:port on which other nodes are heard; empty: no network.
+	// RPC is the host:port on which this node listens for other nodes. Empty means no network.
 	RPC string
 	// Advertise is the host:port at which other nodes reach RPC; empty: the
 	// address it is bound to.
 	Advertise string
-	// HTTP is the URL that clients should use; they are told if they come to RPC.
+	// HTTP is the URL for clients. It is shown to a client that connects to the RPC port by mistake.
 	HTTP string
-	// TLS is for both directions, and asked for at each connection: it needs a
-	// certificate, RootCAs and ClientCAs. A peer without a certificate of ClientCAs is
-	// refused; what more it must be is for VerifyConnection to say. nil: plain TCP.
+	// TLS is called for each incoming and outgoing connection. Its result needs a certificate, RootCAs and ClientCAs. A
+	// peer without a certificate signed by ClientCAs is refused; VerifyConnection may add checks. Nil means plain TCP.
 	TLS func() *tls.Config
 	// Insecure allows plain TCP on an address that is not loopback, where every
 	// host that can connect is trusted like a node of the cluster.
@@ -67,11 +65,12 @@ type Config struct {
 
 	// StopTimeout bounds Stop; 0: DefaultStopTimeout.
 	StopTimeout time.Duration
-	// OnHalt ends the process; nil: exit with status 1. It hears the reason once.
+	// OnHalt is called once with the reason of a Halt, and should end the process. If nil, the process exits with
+	// status 1.
 	OnHalt func(reason error)
 }
 
-// check refuses what cannot work and fills in defaults.
+// check validates the config and fills in defaults.
 func (c *Config) check() error {
 	const op = "start node"
 	switch {

@@ -17,12 +17,12 @@ import (
 	"tiercel/cluster/model"
 )
 
-// dialOptions are those of every connection to a peer.
+// dialOptions returns the options of protoactor's connections to peers.
 func (n *Node) dialOptions() []grpc.DialOption {
 	return append(n.plainDialOptions(), grpc.WithStreamInterceptor(n.dial))
 }
 
-// plainDialOptions are those without what protoactor needs to be shielded from.
+// plainDialOptions returns the dial options without the interceptor that protoactor needs.
 func (n *Node) plainDialOptions() []grpc.DialOption {
 	var secret credentials.TransportCredentials = insecure.NewCredentials()
 	if n.config.TLS != nil {
@@ -39,10 +39,9 @@ func (n *Node) plainDialOptions() []grpc.DialOption {
 	}
 }
 
-// dial implements grpc.StreamClientInterceptor. Protoactor sleeps for two
-// seconds in the writer when a connection fails, waits for ever for a peer that
-// accepts and says nothing, and does not notice a stream that ends in good order.
-// So a failure is shown to it as a connection that was made and then lost.
+// dial implements grpc.StreamClientInterceptor. Protoactor sleeps for two seconds in the writer when a connection
+// fails, waits for ever for a peer that accepts and sends nothing, and does not notice a stream that ends cleanly. dial
+// therefore presents each of these failures as a connection that was established and then lost.
 func (n *Node) dial(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	l := n.link(cc.Target())
 	ctx, cancel := context.WithCancel(ctx)
@@ -55,7 +54,7 @@ func (n *Node) dial(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientC
 	return s, nil
 }
 
-// outStream is the stream to a peer. Receiving is one goroutine, sending another.
+// outStream is the stream to a peer. One goroutine receives and another sends.
 type outStream struct {
 	node     *Node
 	link     *link
@@ -85,8 +84,7 @@ func (s *outStream) RecvMsg(m any) error {
 	}
 	backoff := s.node.linkLost(s.link, err)
 	if s.broken != nil {
-		// Not at once: protoactor, still busy with the connection's beginning, would
-		// make a new one.
+		// Delay the error: protoactor is still setting up this connection and would open a new one.
 		select {
 		case <-time.After(backoff):
 		case <-s.link.back:
@@ -97,8 +95,7 @@ func (s *outStream) RecvMsg(m any) error {
 	return err
 }
 
-// greet waits for the peer's first message. When it does not come, protoactor
-// gets one all the same.
+// greet waits for the peer's first message. If none arrives, it gives protoactor a fake ConnectResponse.
 func (s *outStream) greet(m any) {
 	if s.broken == nil {
 		s.broken = s.stream.RecvMsg(m)
@@ -131,7 +128,7 @@ func (s *outStream) SendMsg(m any) error {
 	case s.broken != nil:
 		return nil // lost, as a network loses it
 	case !s.greeted:
-		s.broken = s.stream.SendMsg(m) // told when the greeting is awaited
+		s.broken = s.stream.SendMsg(m) // RecvMsg reports the error
 		return nil
 	}
 	return s.stream.SendMsg(m)

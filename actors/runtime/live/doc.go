@@ -1,9 +1,8 @@
 // Package live runs a node: real clock, real disk, real network.
 //
-// It owns the node's actor system (node.go, stop.go), the way for code outside
-// actors to ask them something (edge.go), and the hardened protoactor remote:
-// what leaves (outbound.go, links.go), what may come in (inbound.go), how
-// connections are made and lost (dial.go) and who hears of it (watch.go).
+// It owns the node's actor system (node.go, stop.go) and the interface for requests from code outside actors (edge.go).
+// It also hardens protoactor remote: outgoing messages (outbound.go, links.go), filtering of incoming ones
+// (inbound.go), connections (dial.go) and remote watches (watch.go).
 //
 // Invariants:
 //   - One type of message is on the wire: an Envelope. Besides it only Watch and

@@ -32,7 +32,7 @@ type Edge struct {
 const (
 	edgePath   = "edge"
 	edgeShards = 64 // a power of two
-	// budgetMargin is added to the budget of a question, because actors check their deadlines only now and then.
+	// budgetMargin is added to the budget of a request, because actors check their deadlines only periodically.
 	budgetMargin = time.Second
 )
 
@@ -42,8 +42,7 @@ type edgeShard struct {
 	_       [40]byte // a cache line each
 }
 
-// question is one Ask under way. Whoever removes it from its shard, and nobody
-// else, may send to answer.
+// question is one pending Ask. Only the goroutine that removes it from its shard may send on answer.
 type question struct {
 	answer chan answer
 	timer  *time.Timer
@@ -73,15 +72,13 @@ func (e *Edge) register() error {
 	return nil
 }
 
-// NoActor is the detail "reason" of an error of Ask whose question was not heard
-// by anybody, and so may be asked again.
+// NoActor is the "reason" detail of an Ask error when no actor received the request. It is safe to retry.
 const NoActor = "no_actor"
 
-// Ask sends msg to an actor and waits for the message whose header carries the
-// same request id, which Ask draws and writes into msg's header; msg belongs to
-// the receiver from then on. Errors: invalid_argument when msg has no header,
-// unavailable when there is no such actor on this node or the node is stopping,
-// deadline_exceeded when ctx or the budget in msg's header ends first; the request may still have taken effect.
+// Ask sends msg to an actor and waits for the message whose header carries the same request id, which Ask assigns and
+// writes into msg's header; msg belongs to the receiver from then on. Errors: invalid_argument when msg has no header,
+// unavailable when there is no such actor on this node or the node is stopping, deadline_exceeded when ctx or the
+// budget in msg's header ends first; the request may still have taken effect.
 func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
 	const op = "ask an actor"
 	header := msg.GetHeader()
@@ -111,7 +108,7 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 	case <-ctx.Done():
 	case <-overdue:
 	}
-	if e.take(id) == nil { // an answer is being given at this moment
+	if e.take(id) == nil { // the reply is being delivered right now
 		a := <-q.answer
 		return a.reply, a.err
 	}
@@ -140,7 +137,7 @@ type letter struct {
 }
 
 // post sends a question together with those of all goroutines that are ready to run. Go runs a goroutine that was just
-// woken before all others, so otherwise each question would pass through the actors alone, and share nothing.
+// woken before all others, so otherwise each question would pass through the actors alone, without batching.
 func (e *Edge) post(to *actor.PID, envelope *actor.MessageEnvelope) {
 	o := &e.outbox
 	o.mu.Lock()
@@ -160,7 +157,7 @@ func (e *Edge) post(to *actor.PID, envelope *actor.MessageEnvelope) {
 	}
 }
 
-// take removes a question; nil when it was answered or given up.
+// take removes and returns a pending question. It returns nil if the question was answered or abandoned.
 func (e *Edge) take(id uint64) *question {
 	shard := &e.shards[id%edgeShards]
 	shard.mu.Lock()
@@ -202,7 +199,7 @@ func (e *Edge) SendSystemMessage(*actor.PID, any) {}
 // Stop implements actor.Process. The edge lives as long as the node.
 func (e *Edge) Stop(*actor.PID) {}
 
-// onDeadLetter answers at once a question to an actor that does not exist here.
+// onDeadLetter fails an Ask at once if the local actor does not exist.
 func (e *Edge) onDeadLetter(dead *actor.DeadLetterEvent) {
 	msg, ok := dead.Message.(messages.Headed)
 	if !ok || e.pid == nil || !dead.Sender.Equal(e.pid) {

@@ -17,7 +17,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// startRemote binds the RPC address and begins to hear peers.
+// startRemote binds the RPC address and starts to accept peers.
 func (n *Node) startRemote() (err error) {
 	host, port, err := splitAddress(n.config.RPC)
 	if err != nil {
@@ -47,7 +47,7 @@ func (n *Node) startRemote() (err error) {
 	return nil
 }
 
-// lastOf is the end of a chain of errors, which says what the others only pass on.
+// lastOf returns the last part of a wrapped error's text, which is the root cause.
 func lastOf(text string) string {
 	if i := strings.LastIndex(text, ": "); i >= 0 {
 		return text[i+2:]
@@ -85,7 +85,7 @@ func refuseUnary(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler)
 	return nil, status.Error(codes.Unimplemented, "not offered")
 }
 
-// inStream is the stream from a peer; what it lets through cannot harm.
+// inStream is the stream from a peer. It filters out unsafe messages.
 type inStream struct {
 	grpc.ServerStream
 	node *Node
@@ -108,10 +108,9 @@ const (
 	terminatedType = "actor.Terminated"
 )
 
-// screen keeps of a batch what a peer may send: envelopes and watches to actors
-// of ours. Protoactor itself would crash on an unknown type, an index out of
-// range or a message to its guardian, would stop any actor, and would relay to
-// other nodes. What is said in this node's own name is not from it.
+// screen removes from a batch everything but envelopes and watches addressed to our actors. Without it, a peer could
+// crash protoactor (with an unknown type, an index out of range or a message to its guardian), stop any actor, or relay
+// messages to other nodes. Messages that claim this node as their sender are removed too.
 func (n *Node) screen(b *remote.MessageBatch) {
 	if b == nil {
 		return

@@ -19,17 +19,17 @@ import (
 type link struct {
 	address string
 	queued  atomic.Int64  // bytes handed over and not yet written
-	lost    atomic.Uint64 // how often
+	lost    atomic.Uint64 // number of lost connections
 	retryAt atomic.Int64  // Unix nanoseconds; nothing is sent before; 0: no failure
 	lostAt  atomic.Int64  // Unix nanoseconds
-	spoke   atomic.Int64  // Unix nanoseconds: when the peer was heard last while there was no connection to it
+	spoke   atomic.Int64  // Unix nanoseconds of the peer's last message while disconnected
 	up      atomic.Bool
-	back    chan struct{} // the peer was heard while there was no connection to it
+	back    chan struct{} // signals that the peer is back, which ends a back-off
 
 	mu       sync.Mutex
 	failures int    // in a row
-	misfit   string // what was last said about TLS, since the link was up
-	// unreached counts failures in a row while the peer was speaking to this node.
+	misfit   string // last TLS mismatch logged since the link was up
+	// unreached counts consecutive failures to connect while messages from the peer were arriving.
 	unreached int
 	cancel    context.CancelFunc
 }
@@ -54,15 +54,14 @@ func (l *link) usable() bool {
 	return at == 0 || time.Now().UnixNano() >= at
 }
 
-// isBack is called for what comes from the node at an address: whoever speaks can be spoken to, so
-// a back-off ends that began while the peer was down. Otherwise the answers to the
-// first questions of a node that has just started would be lost.
+// isBack ends the back-off for an address, because a message has arrived from it. Otherwise the replies to the first
+// requests of a restarted peer would be lost.
 func (n *Node) isBack(address string) {
 	v, ok := n.links.Load(address)
 	if !ok {
 		return
 	}
-	// Where only this direction is broken that is said again and again.
+	// Wait at least firstRetry: if only our direction is broken, every incoming message gets here.
 	if l := v.(*link); !l.usable() && time.Now().UnixNano()-l.lostAt.Load() >= int64(firstRetry) {
 		l.retryAt.Store(0)
 		select {
@@ -73,7 +72,7 @@ func (n *Node) isBack(address string) {
 	n.bulks.isBack(address)
 }
 
-// reserve takes room for size bytes in a queue of limit bytes.
+// reserve adds size bytes to the queue's count, and reports whether they fit within limit.
 func (l *link) reserve(size int, limit int64) bool {
 	if l.queued.Add(int64(size)) <= limit {
 		return true
@@ -82,8 +81,7 @@ func (l *link) reserve(size int, limit int64) bool {
 	return false
 }
 
-// written gives back room. What a lost connection took with it was given back
-// then, so the sum may not fall below zero.
+// written subtracts size from the queue's count. It stops at zero, because a lost connection resets the count.
 func (l *link) written(size int) {
 	for {
 		queued := l.queued.Load()
@@ -155,7 +153,7 @@ type Stats struct {
 	QueuedBytes                          int64
 }
 
-// Stats reads the counters; they are not of one instant.
+// Stats returns the counters. They are not read atomically as a set.
 func (n *Node) Stats() Stats {
 	c := &n.counters
 	s := Stats{

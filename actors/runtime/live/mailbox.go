@@ -7,16 +7,15 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// mailbox is protoactor's own, behind a gate that opens when its actor has started.
-// protoactor makes an actor known by its name before its mailbox has a dispatcher. Who
-// sends to it in between panics, and the mailbox, marked as running, is never run again:
-// the new actor would be deaf for ever.
+// mailbox wraps protoactor's mailbox and holds messages back until the actor has started. Protoactor registers an
+// actor's name before its mailbox has a dispatcher. A send in that window would panic and leave the mailbox marked as
+// running, so the actor would never receive a message.
 type mailbox struct {
 	actor.Mailbox
 	open atomic.Bool
 
 	mu           sync.Mutex
-	system, user []any // what came before it opened
+	system, user []any // messages that arrived before the start
 }
 
 func newMailbox() actor.Mailbox { return &mailbox{Mailbox: actor.Unbounded()()} }
@@ -28,15 +27,15 @@ func (m *mailbox) PostUserMessage(message any) {
 	}
 }
 
-// PostSystemMessage implements actor.Mailbox. Started comes from who spawns, when all
-// is there, and before everything else.
+// PostSystemMessage implements actor.Mailbox. Started is never held back: the spawner posts it once the mailbox is
+// ready, and it must come first.
 func (m *mailbox) PostSystemMessage(message any) {
 	if _, started := message.(*actor.Started); started || m.open.Load() || !m.keep(&m.system, message) {
 		m.Mailbox.PostSystemMessage(message)
 	}
 }
 
-// keep holds a message back unless the gate has opened meanwhile.
+// keep holds a message back. It returns false if the mailbox has opened meanwhile.
 func (m *mailbox) keep(in *[]any, message any) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -47,7 +46,7 @@ func (m *mailbox) keep(in *[]any, message any) bool {
 	return true
 }
 
-// Start implements actor.Mailbox: what was held back goes in, in its order.
+// Start implements actor.Mailbox. It posts the held messages in order.
 func (m *mailbox) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

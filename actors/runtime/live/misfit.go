@@ -7,12 +7,11 @@ import (
 	"tiercel/cluster/model"
 )
 
-// misfit says what an operator must set when a connection fails because its two ends do not
-// agree about TLS; nil: that is not why. gRPC hands on only the text of what it met.
+// misfit returns advice for the operator if a connection failed because of mismatched TLS settings, and nil otherwise.
+// It matches on the error's text, which is all that gRPC passes on.
 //
-// A node without TLS cannot be told why: the other side takes its greeting for a broken
-// handshake and closes. Nothing else does that at once, but a process that is just ending
-// may, so it is said as what it probably is.
+// A node without TLS only sees a TLS peer close the connection at once. An exiting process may do the same, so that
+// advice is worded as a guess.
 func (n *Node) misfit(address string, cause error) error {
 	const op = "connect to a peer"
 	text := cause.Error()
@@ -41,7 +40,7 @@ func (n *Node) misfit(address string, cause error) error {
 	return nil
 }
 
-// tellMisfit logs it once, until the peer has been spoken to.
+// tellMisfit logs a TLS mismatch, once until the link is up again.
 func (n *Node) tellMisfit(l *link, cause error) {
 	why := n.misfit(l.address, cause)
 	if why == nil || n.silent.Load() {

@@ -38,7 +38,7 @@ type Node struct {
 	bulks      bulks
 	silent     atomic.Bool // nothing is sent any more
 	halted     atomic.Bool
-	closing    atomic.Bool // the edge takes no more questions
+	closing    atomic.Bool // the edge refuses new requests
 	haltOnce   sync.Once
 	stopOnce   sync.Once
 	stopErr    error
@@ -62,12 +62,12 @@ func New(config Config) (*Node, error) {
 	n.system = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(runtime.Demoted(n.log.Handler())) }))
 	n.system.ID = string(config.Node)
 	n.system.ProcessRegistry.Address = string(config.Node)
-	// So that no generated name is one of an earlier incarnation.
+	// Generated names must differ from those of earlier incarnations.
 	n.system.ProcessRegistry.SequenceID = config.Incarnation << 32
 	n.edge = newEdge(n)
 	runtime.TakeOver(n.system, &n.counters, n.edge.onDeadLetter)
 	n.root = runtime.NewRoot(n)
-	// First in the list and for every address, so that remote's own is never asked.
+	// This resolver comes first and handles every address, so remote's own resolver is never used.
 	n.system.ProcessRegistry.RegisterAddressResolver(n.resolve)
 	if config.RPC != "" {
 		if err := n.startRemote(); err != nil {
@@ -75,7 +75,7 @@ func New(config Config) (*Node, error) {
 			return nil, err
 		}
 	}
-	// After the address is known: PIDs carry it.
+	// Register only now, because the edge's PID includes the address.
 	if err := n.edge.register(); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (n *Node) Node() model.NodeID { return n.config.Node }
 // Incarnation implements runtime.Runtime.
 func (n *Node) Incarnation() uint64 { return n.config.Incarnation }
 
-// Now implements runtime.Runtime: Go measures with the monotonic clock in it.
+// Now implements runtime.Runtime. The result includes Go's monotonic clock.
 func (n *Node) Now() time.Time { return time.Now() }
 
 // WallClock implements runtime.Runtime.
@@ -135,8 +135,8 @@ func (n *Node) PeerAt(address, path string) *actor.PID {
 	return actor.NewPID(address, path)
 }
 
-// Peer implements runtime.Runtime by the address book. The PID of a node that
-// is not in it loses what it is sent; ask again once the book has changed.
+// Peer implements runtime.Runtime by the address book. Messages to the PID of an unknown node are lost, so call Peer
+// again for each send.
 func (n *Node) Peer(node model.NodeID, path string) *actor.PID {
 	if node == n.config.Node {
 		return n.Local(path)
@@ -144,9 +144,8 @@ func (n *Node) Peer(node model.NodeID, path string) *actor.PID {
 	return runtime.PeerPID(node, (*n.peers.Load())[node].Address, path)
 }
 
-// Halt implements runtime.Runtime: nothing more is sent, the reason is logged,
-// and the process ends. It does not return: when OnHalt does, the goroutine that
-// called Halt ends.
+// Halt implements runtime.Runtime: nothing more is sent, the reason is logged, and the process ends. It never returns:
+// if OnHalt returns, the calling goroutine exits.
 func (n *Node) Halt(reason error) {
 	n.haltOnce.Do(func() {
 		n.halted.Store(true)
@@ -161,7 +160,7 @@ func (n *Node) Halt(reason error) {
 	goruntime.Goexit()
 }
 
-// Edge is how code outside actors asks them.
+// Edge returns the interface through which code outside actors sends them requests.
 func (n *Node) Edge() *Edge { return n.edge }
 
 // System implements runtime.Host.

@@ -7,13 +7,12 @@ import (
 	"tiercel/actors/runtime"
 )
 
-// offloads runs blocking work on goroutines, so many at once, and knows when
-// none is left.
+// offloads limits blocking work to maxOffloads functions at once, and tracks when all have finished.
 type offloads struct {
-	slots chan struct{} // one per running work
+	slots chan struct{} // one per running function
 
 	mu      sync.Mutex
-	count   int           // asked for and not ended
+	count   int           // queued or running
 	drained chan struct{} // closed when count falls to zero; nil while nobody waits
 }
 

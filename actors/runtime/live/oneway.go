@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// A firewall may let through what a peer sends to this node and stop what this node sends to the peer. So
-// may a peer that advertises an address which is not its own. Both look as if the peer were down, so this
-// node tells people what it is.
+// A peer may reach this node while this node cannot reach the peer, because of a firewall or a wrong advertised
+// address. The peer then seems to be down, so this node detects the case and reports it to the operator.
 const (
 	// oneWayAfter is how many attempts to connect must have failed, each after another message of the peer.
 	oneWayAfter = 4
-	// oneWayFor is how long this is told after the last attempt, and counted after the last message.
+	// oneWayFor is how long the notice stays after the last attempt, and the count after the peer's last message.
 	oneWayFor = 5 * time.Minute
 )
 
@@ -26,8 +25,8 @@ func (n *Node) spoke(address string) {
 	}
 }
 
-// countOneWay counts a failed attempt to connect if the peer has spoken since the one before, and logs some
-// of them. l.mu is held.
+// countOneWay counts a failed attempt to connect if the peer has sent a message since the previous attempt, and logs
+// some of them. l.mu is held.
 func (n *Node) countOneWay(l *link, now time.Time) {
 	spoke := l.spoke.Load()
 	if spoke <= l.lostAt.Load() {
@@ -43,7 +42,7 @@ func (n *Node) countOneWay(l *link, now time.Time) {
 	}
 }
 
-// OneWay tells people of the peers that speak to this node while it cannot connect to them.
+// OneWay returns a notice for each peer that reaches this node while this node cannot connect to it.
 func (n *Node) OneWay() (notices []string) {
 	n.links.Range(func(_, v any) bool {
 		l := v.(*link)

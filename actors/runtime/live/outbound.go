@@ -38,11 +38,11 @@ func (o *outbound) SendUserMessage(pid *actor.PID, message any) {
 	}
 	n.remote.SendMessage(pid, nil, envelope, sender, protobufSerializer)
 	if l.lost.Load() != lost {
-		l.written(size) // it went down with the connection, after the queue was emptied
+		l.written(size) // the connection was lost meanwhile, and the message with it
 	}
 }
 
-// protobufSerializer is what remote uses whatever it is given.
+// protobufSerializer is a placeholder: remote always uses protobuf.
 const protobufSerializer = -1
 
 // SendSystemMessage implements actor.Process. Only death-watch crosses a network.
@@ -65,7 +65,7 @@ func (o *outbound) Stop(pid *actor.PID) {
 	o.node.countDrop(&o.node.counters.RefusedFrames, pid.GetAddress(), "only the node itself stops its actors")
 }
 
-// reach is the link to the node of pid, or nil when a send is lost anyway.
+// reach returns the link to the node of pid, or nil if nothing can be sent to it now.
 func (n *Node) reach(pid *actor.PID) *link {
 	if n.remote == nil || pid.Address == "" {
 		n.countDrop(&n.counters.UnreachablePeers, pid.Address, "no network or no address")

@@ -8,9 +8,8 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// currentTLS implements credentials.TransportCredentials by asking for the settings at
-// every connection, so that a certificate or an authority that was replaced counts for
-// the next one. Verification is crypto/tls's own, with the settings as they are then.
+// currentTLS implements credentials.TransportCredentials by fetching the TLS config for every connection, so that a
+// replaced certificate or authority applies to the next one. crypto/tls does the verification.
 type currentTLS struct{ now func() *tls.Config }
 
 var _ credentials.TransportCredentials = currentTLS{}
@@ -20,8 +19,8 @@ func (c currentTLS) ClientHandshake(ctx context.Context, authority string, raw n
 	return credentials.NewTLS(c.now().Clone()).ClientHandshake(ctx, authority, raw)
 }
 
-// ServerHandshake implements credentials.TransportCredentials. Whoever has no certificate
-// of ours is refused, whatever the settings say.
+// ServerHandshake implements credentials.TransportCredentials. It always requires a verified client certificate,
+// whatever the config says.
 func (c currentTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	config := c.now().Clone()
 	config.ClientAuth = tls.RequireAndVerifyClientCert
@@ -36,5 +35,5 @@ func (c currentTLS) Info() credentials.ProtocolInfo {
 // Clone implements credentials.TransportCredentials.
 func (c currentTLS) Clone() credentials.TransportCredentials { return c }
 
-// OverrideServerName implements credentials.TransportCredentials; nobody does.
+// OverrideServerName implements credentials.TransportCredentials. It is unused.
 func (c currentTLS) OverrideServerName(string) error { return nil }

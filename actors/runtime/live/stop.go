@@ -11,10 +11,9 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Stop ends the node: no more questions at the edge, the top-level actors one by
-// one, the newest first, then what they had offloaded, then the network. It
-// takes at most Config.StopTimeout, and returns deadline_exceeded when something
-// had not ended by then. It is idempotent.
+// Stop shuts the node down. It refuses new requests at the edge, stops the top-level actors (newest first), waits for
+// their offloaded work, and closes the network. It returns deadline_exceeded if actors or work have not ended within
+// Config.StopTimeout. It is idempotent.
 func (n *Node) Stop() error {
 	n.stopOnce.Do(func() { n.stopErr = n.stop() })
 	return n.stopErr
@@ -27,7 +26,7 @@ func (n *Node) stop() error {
 	var failed error
 	started := n.root.Started()
 	if n.halted.Load() {
-		started = nil // one of them is where Halt left it, and will not end
+		started = nil // the actor that called Halt would never stop
 	}
 	for i, pid := range slices.Backward(started) {
 		if err := n.stopActor(ctx, i, pid); err != nil && failed == nil {
@@ -83,7 +82,7 @@ func (n *Node) stopRemote() {
 	}()
 	select {
 	case <-done:
-	case <-time.After(keepaliveTimeout): // gRPC waits for nothing here, as far as is known
+	case <-time.After(keepaliveTimeout): // a safeguard; gRPC is not known to block here
 	}
 }
 

@@ -12,14 +12,14 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// strayHTTP answers clients that speak HTTP/1 to the port for nodes with the port that
-// they want. Otherwise they would get a few bytes of HTTP/2, and try again.
+// strayHTTP answers HTTP/1 requests on the RPC port with the correct URL. Otherwise such a client would get a few bytes
+// of HTTP/2 and retry.
 type strayHTTP struct {
 	credentials.TransportCredentials
 	use string // URL for clients; empty: not known
 }
 
-// A client that is told of the other port is listened to for so long, and so many bytes.
+// Limits on the time and the bytes spent draining a stray client's request.
 const (
 	strayLinger  = 500 * time.Millisecond
 	strayDrained = 1 << 20
@@ -30,7 +30,7 @@ var errStray = errors.New("the connection is of a client, not of a node")
 // ServerHandshake implements credentials.TransportCredentials.
 func (s *strayHTTP) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	peeked := &peekedConn{Conn: raw, r: bufio.NewReaderSize(raw, 4<<10)}
-	// What nodes begin with, in the clear or under TLS, has no less than four bytes.
+	// A node always sends at least four bytes first, with or without TLS.
 	if begin, err := peeked.r.Peek(4); err == nil && strayMethods[string(begin)] {
 		s.answer(raw)
 		return nil, nil, errStray
@@ -55,15 +55,15 @@ func (s *strayHTTP) answer(raw net.Conn) {
 	if err != nil {
 		return
 	}
-	// The other side is told or not; either way the connection ends.
+	// Best effort: the connection is closed either way.
 	_, _ = fmt.Fprintf(raw, "HTTP/1.1 421 Misdirected Request\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s\n", len(body)+1, body)
-	// Closing while the rest of the request still comes would take the answer back.
+	// Drain the request. Closing with unread data resets the connection, and the client may lose the answer.
 	if half, ok := raw.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil && raw.SetReadDeadline(time.Now().Add(strayLinger)) == nil {
 		_, _ = io.CopyN(io.Discard, raw, strayDrained)
 	}
 }
 
-// peekedConn reads first what was looked at already.
+// peekedConn is a connection whose reads start with the bytes that were peeked.
 type peekedConn struct {
 	net.Conn
 	r *bufio.Reader

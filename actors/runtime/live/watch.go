@@ -6,8 +6,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// watches are the actors here that want to hear of the end of actors elsewhere.
-// Protoactor's own table loses a Watch that meets a connection's end.
+// watches tracks which local actors watch remote ones. Protoactor's own table loses a Watch that races with the end of
+// a connection.
 type watches struct {
 	mu        sync.Mutex
 	byAddress map[string]map[watchKey]struct{}
@@ -16,8 +16,8 @@ type watches struct {
 // watchKey names a watch by the two paths.
 type watchKey struct{ watcher, watchee string }
 
-// watch registers a watch and asks the other node. When the connection is not
-// there, or is lost meanwhile, the watcher hears at once.
+// watch registers a watch and sends it to the other node. If the connection is down or breaks meanwhile, the watcher
+// gets Terminated at once.
 func (n *Node) watch(watchee, watcher *actor.PID) {
 	address, key := watchee.Address, watchKey{watcher.Id, watchee.Id}
 	l := n.link(address)
@@ -41,7 +41,7 @@ func (n *Node) watch(watchee, watcher *actor.PID) {
 	}
 }
 
-// endWatches tells every watcher of an address that it is lost.
+// endWatches sends Terminated for every watched actor at a lost address.
 func (n *Node) endWatches(address string) {
 	n.watches.mu.Lock()
 	ended := n.watches.byAddress[address]
@@ -52,14 +52,14 @@ func (n *Node) endWatches(address string) {
 	}
 }
 
-// endWatch is the same for one, unless it has ended already.
+// endWatch sends Terminated for one watch, unless it has already ended.
 func (n *Node) endWatch(address string, key watchKey) {
 	if n.removeWatch(address, key) {
 		n.tell(key, &actor.Terminated{Who: actor.NewPID(address, key.watchee), Why: actor.TerminatedReason_AddressTerminated})
 	}
 }
 
-// watchAnswered is an actor's end, as its node reports it.
+// watchAnswered passes a remote node's Terminated on to the watcher.
 func (n *Node) watchAnswered(watcher string, m *actor.Terminated) {
 	key := watchKey{watcher, m.Who.Id}
 	if n.removeWatch(m.Who.Address, key) {

@@ -11,9 +11,7 @@
 // over a map. Actors that keep the rule too are deterministic. Code that draws
 // from crypto/rand (etcd raft's election jitter) needs DeterministicRand.
 //
-// What is simulated harder than it happens: scheduling between actors is
-// random; every message is encoded and decoded, on one node too, so that no two
-// actors share memory; a one-way cut loses one direction for good while the
-// other goes on; chaos duplicates and reorders. What is not simulated: slow
-// CPUs, memory pressure, and the limits of sockets.
+// The simulation is harsher than reality: scheduling between actors is random; every message is encoded and decoded, on
+// one node too, so that no two actors share memory; a one-way cut loses one direction for good while the other goes on;
+// chaos duplicates and reorders. It does not simulate slow CPUs, memory pressure, and the limits of sockets.
 package sim

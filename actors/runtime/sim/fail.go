@@ -1,7 +1,6 @@
 package sim
 
-// failNow is a message on which the receiving actor fails, whatever it is doing:
-// a bug anywhere in it, as its supervisor would see it.
+// failNow is a message that makes the receiving actor panic. To its supervisor this looks like a bug in the actor.
 type failNow struct{}
 
 // Fail makes the actor at path panic on its next turn. Nothing happens when the

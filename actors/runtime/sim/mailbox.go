@@ -122,7 +122,7 @@ func (m *mailbox) turn(l letter, msg any, system bool) {
 	}
 }
 
-// recovered hands a panic to the supervisor, unless the process has ended in it.
+// recovered passes a panic to the supervisor, unless the process has died.
 func (m *mailbox) recovered(msg any) {
 	r := recover()
 	if r == nil || m.proc.dead {

@@ -17,9 +17,9 @@ type route struct{ from, to model.NodeID }
 // link is one direction between two nodes: first in, first out, until it breaks.
 type link struct {
 	cut    bool
-	breaks uint64        // what was sent before the last break is lost ...
-	grace  time.Duration // ... unless it is due by then
-	last   time.Duration // delivery of the newest message
+	breaks uint64        // messages sent before the last break are lost ...
+	grace  time.Duration // ... unless they are due by this time
+	last   time.Duration // delivery time of the newest message
 	delay  *Span         // nil: the world's
 }
 
@@ -67,7 +67,7 @@ func (p *process) SendBulk(pid, sender *actor.PID, msg proto.Message) {
 	p.ship(pid, sender, envelope, err)
 }
 
-// ship transmits what was sealed.
+// ship transmits an envelope, or counts the error from sealing it.
 func (p *process) ship(pid, sender *actor.PID, envelope *messages.Envelope, err error) {
 	if err != nil {
 		runtime.Refuse(p, pid, err)
@@ -98,8 +98,7 @@ func (r *remote) SendSystemMessage(pid *actor.PID, message any) {
 // Stop implements actor.Process: an actor of another node cannot be stopped.
 func (r *remote) Stop(*actor.PID) { r.proc.counters.RefusedFrames.Add(1) }
 
-// transmit puts a frame on the link to the node that is at an address now, as chaos
-// will have it.
+// transmit sends a frame to the node that currently has the address, subject to the Chaos settings.
 func (p *process) transmit(address string, f *frame) {
 	w := p.world
 	if p.dead {
@@ -148,8 +147,7 @@ func (p *process) schedule(l *link, to model.NodeID, f *frame) {
 	})
 }
 
-// deliver hands a frame to its actor. While the node is paused it waits in the
-// sockets, as everything else there waits.
+// deliver hands a frame to its actor. If the node is paused, the frame waits until it resumes.
 func (w *World) deliver(to model.NodeID, f *frame) {
 	p := w.byID[to].proc
 	if p == nil {
@@ -161,7 +159,7 @@ func (w *World) deliver(to model.NodeID, f *frame) {
 
 func (p *process) accept(f *frame) {
 	pid := p.system.NewLocalPID(f.target)
-	process, _ := p.system.ProcessRegistry.GetLocal(f.target) // the dead letters, when there is none
+	process, _ := p.system.ProcessRegistry.GetLocal(f.target) // dead letters, if there is no such actor
 	if f.system != nil {
 		if m, ok := f.system.(*actor.Terminated); ok {
 			p.forget(m.Who.Address, f.target, m.Who.Id)
@@ -181,8 +179,8 @@ func (p *process) accept(f *frame) {
 	process.SendUserMessage(pid, &actor.MessageEnvelope{Message: &envelope, Sender: actor.NewPID(f.sender.Address, f.sender.Id)})
 }
 
-// Cut loses everything from one node to another, what is in flight included,
-// until Heal. The other direction goes on, but death-watch ends on both sides.
+// Cut drops all messages from one node to another, including those in flight, until Heal. The other direction keeps
+// working, but watches end on both sides.
 func (w *World) Cut(from, to model.NodeID) {
 	w.record(nil, string(from), "cut", string(to), nil)
 	l := w.link(from, to)
@@ -206,7 +204,7 @@ func (w *World) Isolate(id model.NodeID) {
 	}
 }
 
-// Heal ends the cuts between two nodes. What was sent meanwhile stays lost.
+// Heal ends the cuts between two nodes. Messages sent during the cut stay lost.
 func (w *World) Heal(a, b model.NodeID) {
 	w.record(nil, string(a), "heal", string(b), nil)
 	w.link(a, b).cut = false
@@ -222,7 +220,7 @@ func (w *World) HealAll() {
 	}
 }
 
-// SetChaos changes how bad the links are; the zero value ends it.
+// SetChaos sets the fault probabilities of all links. The zero value turns the faults off.
 func (w *World) SetChaos(c Chaos) { w.chaos = c }
 
 // SetDelay gives one direction its own delay.
@@ -231,7 +229,7 @@ func (w *World) SetDelay(from, to model.NodeID, s Span) {
 	w.link(from, to).delay = &s
 }
 
-// snap breaks the connection: what is in flight and due after grace is lost.
+// snap breaks the connection. Messages in flight that are due after grace are lost.
 func (l *link) snap(grace time.Duration) {
 	l.breaks++
 	l.grace = grace

@@ -13,10 +13,10 @@ import (
 type Node struct {
 	world       *World
 	id          model.NodeID
-	address     string       // where it is heard, from its next start on
-	client      bool         // its process finds every node without being told
-	identity    model.NodeID // what its process says it is: id, unless its disk is a copy
-	fs          *vfs.MemFS   // of the running process, or what the next one finds
+	address     string       // a change applies from the next start
+	client      bool         // always knows the address of every node
+	identity    model.NodeID // the id its process claims; differs from id on a copied disk
+	fs          *vfs.MemFS   // the disk of the running or the next process
 	incarnation uint64
 	boot        func(rt runtime.Runtime) error
 	proc        *process // nil while the node is down
@@ -30,7 +30,7 @@ type Node struct {
 	diskSlowUntil  time.Duration
 	diskDelay      time.Duration // of each operation until then
 
-	clock    time.Duration // the node's clock less the epoch, at clockSet
+	clock    time.Duration // the node's time since epoch, at clockSet
 	clockSet time.Duration
 	rate     float64
 	wrongBy  time.Duration // of the wall clock
@@ -42,17 +42,16 @@ func (n *Node) ID() model.NodeID { return n.id }
 // Up reports whether a process runs.
 func (n *Node) Up() bool { return n.proc != nil }
 
-// Runtime is the running process, or the last one; what is sent to actors of a
-// dead one is lost.
+// Runtime returns the running process, or the last one. Messages to a dead process are lost.
 func (n *Node) Runtime() runtime.Runtime { return n.latest }
 
-// Counters are those of the running process, or of the last one.
+// Counters returns the counters of the running process, or of the last one.
 func (n *Node) Counters() *runtime.Counters { return n.latest.Counters() }
 
-// FS is the disk: of the running process, or what the next one will find.
+// FS returns the disk of the running process, or of the next one if the node is down.
 func (n *Node) FS() *vfs.MemFS { return n.fs }
 
-// Incarnation is that of the running process, or of the last one.
+// Incarnation returns the incarnation of the running process, or of the last one.
 func (n *Node) Incarnation() uint64 { return n.incarnation }
 
 // Halted is why the node ended itself, or why its last boot failed; nil when it
@@ -76,9 +75,8 @@ func (n *Node) start() {
 	n.world.running = outer
 }
 
-// Crash ends the process at once: nothing it had under way happens any more.
-// With powerLoss the disk loses or tears what was not synced. Whoever watched
-// an actor here hears of it after the detection delay.
+// Crash kills the process and cancels its pending events. With powerLoss, unsynced writes are lost or torn. Watchers of
+// its actors get Terminated after the detection delay.
 func (n *Node) Crash(powerLoss bool) {
 	if n.proc != nil {
 		n.down(powerLoss)
@@ -98,7 +96,7 @@ func (n *Node) CrashAfter(operations int, powerLoss bool) {
 		}
 		n.down(powerLoss)
 		if n.world.running == p {
-			panic(runtime.Unwind{Node: n.id}) // the code that wrote is no more
+			panic(runtime.Unwind{Node: n.id}) // abort the code that was writing
 		}
 	})
 }
@@ -121,14 +119,14 @@ func (n *Node) ReplaceDisk(fs *vfs.MemFS, incarnation uint64) {
 	n.world.record(n.latest, "", "disk replaced", "", nil)
 }
 
-// CountStarts makes the next start of a node that is down come after so many, as its disk says.
+// CountStarts raises the start count of a node that is down to incarnation, to match its disk.
 func (n *Node) CountStarts(incarnation uint64) { n.incarnation = max(n.incarnation, incarnation) }
 
-// Address is where the node is heard, from its next start on.
+// Address returns the node's address. After Move it applies from the next start.
 func (n *Node) Address() string { return n.address }
 
-// Move gives the node, which must be down, another address. Whoever had it loses it: two
-// nodes that swap their addresses are both moved before either starts.
+// Move gives the node, which must be down, another address. The previous owner loses it. To swap two addresses, move
+// both nodes before either starts.
 func (n *Node) Move(address string) {
 	if n.proc != nil {
 		panic("sim: " + string(n.id) + " runs; crash it before it moves")
@@ -141,8 +139,8 @@ func (n *Node) Move(address string) {
 	w.record(n.latest, "", "move", address, nil)
 }
 
-// Pause stops the process for d, as SIGSTOP does: its clock goes on, and what
-// was due meanwhile happens afterwards, in order.
+// Pause stops the process for d, as SIGSTOP does: its clock keeps running, and the events that fall due meanwhile run
+// afterwards, in order.
 func (n *Node) Pause(d time.Duration) {
 	w := n.world
 	n.pausedUntil = max(n.pausedUntil, w.now+d)
@@ -158,7 +156,7 @@ func (n *Node) resume() {
 	n.parked = nil
 	for _, e := range parked {
 		if !e.cancelled {
-			// Before everything that falls due from now on, in the order they fell due.
+			// Run the parked events first, in their original order.
 			n.world.seq++
 			e.at, e.tie, e.seq = n.world.now, 0, n.world.seq
 			n.world.queue.push(e)
@@ -166,15 +164,14 @@ func (n *Node) resume() {
 	}
 }
 
-// HangDisk lets everything that is asked of the disk wait for d from now, as a bus
-// reset or a frozen file system does: nothing fails, and in the end all of it happens.
+// HangDisk blocks all new disk operations until d from now, like a bus reset or a frozen file system. They then
+// complete without errors.
 func (n *Node) HangDisk(d time.Duration) {
 	n.diskHangsUntil = max(n.diskHangsUntil, n.world.now+d)
 	n.world.record(n.proc, "", "disk hangs", "", nil)
 }
 
-// SlowDisk lets everything that is asked of the disk take longer by delay, for d from now,
-// as a disk that is about to fail or that others keep busy does.
+// SlowDisk adds delay to every disk operation for the next d, like a failing or overloaded disk.
 func (n *Node) SlowDisk(delay, d time.Duration) {
 	n.diskDelay, n.diskSlowUntil = delay, n.world.now+d
 	n.world.record(n.proc, "", "disk is slow", "", nil)
@@ -189,29 +186,28 @@ func (n *Node) diskWaits() time.Duration {
 	return wait
 }
 
-// DiskHangs reports whether the disk answers nothing at the moment.
+// DiskHangs reports whether the disk currently hangs.
 func (n *Node) DiskHangs() bool { return n.world.now < n.diskHangsUntil }
 
-// SetClockRate lets the node's clock run rate times as fast as the world's.
-// Timers that are already pending keep their moment.
+// SetClockRate lets the node's clock run rate times as fast as the world's. Timers that are already pending keep their
+// due time.
 func (n *Node) SetClockRate(rate float64) {
 	n.clock, n.clockSet = n.elapsed(), n.world.now
 	n.rate = rate
 }
 
-// SetWallClock lets the node's date and time be wrong by d, from one moment to the next.
-// What is measured is not affected.
+// SetWallClock makes the node's wall clock jump to an offset of d. Now and timers are not affected.
 func (n *Node) SetWallClock(d time.Duration) {
 	n.wrongBy = d
 	n.world.record(n.proc, "", "clock set", d.String(), nil)
 }
 
-// elapsed is the node's clock less the epoch.
+// elapsed returns the time since epoch on the node's clock.
 func (n *Node) elapsed() time.Duration {
 	return n.clock + time.Duration(float64(n.world.now-n.clockSet)*n.rate)
 }
 
-// worldly is how long a span of the node's clock takes in the world.
+// worldly converts a duration on the node's clock to world time.
 func (n *Node) worldly(d time.Duration) time.Duration {
 	if n.rate == 1 {
 		return d
@@ -219,7 +215,7 @@ func (n *Node) worldly(d time.Duration) time.Duration {
 	return time.Duration(float64(d) / n.rate)
 }
 
-// down makes the process and everything it had pending void.
+// down kills the process and cancels its pending events.
 func (n *Node) down(powerLoss bool) {
 	w, p := n.world, n.proc
 	kind := "crash"

@@ -7,18 +7,17 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Span is a range from which a delay is drawn, evenly: [Min, Max].
+// Span is a range from which a delay is drawn, uniformly: [Min, Max].
 type Span struct{ Min, Max time.Duration }
 
-// Options are the world's delays and habits. The zero value is a fast, healthy
-// cluster on one switch.
+// Options configure a world. The zero value is a fast, healthy cluster on one switch.
 type Options struct {
-	// Network is the way of one message over a link. Default 50 µs to 2 ms.
+	// Network is the latency of one message over a link. Default 50 µs to 2 ms.
 	Network Span
 	// Step is how long a message waits for a processor. Default 1 µs to 20 µs.
 	Step Span
-	// Disk is how long an Offload takes before and, separately, after the instant
-	// in which its work happens. Default 20 µs to 2 ms.
+	// Disk is the delay before an Offload runs, drawn again for the delay before its result arrives. Default 20 µs to 2
+	// ms.
 	Disk Span
 	// Detect is how long a lost node or link goes unnoticed by death-watch.
 	// Default 100 ms to 2 s.
@@ -27,9 +26,8 @@ type Options struct {
 	// as live ones do. By default each gets its own copy, so that a message changed
 	// after sending shows.
 	ShareLocal bool
-	// Around is called for each turn of an actor in place of the turn, which it must
-	// call once, then and there: the place for a meter. message is the type's name;
-	// nil: nobody looks.
+	// Around, if not nil, wraps each turn of an actor, for example to measure it. It must call turn exactly once before
+	// it returns. message is the name of the message's type.
 	Around func(node model.NodeID, actor, message string, turn func())
 	// Log receives what the nodes log; nil discards it.
 	Log *slog.Logger

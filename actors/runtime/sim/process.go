@@ -75,8 +75,8 @@ func (p *process) SpawnRoot(name string, producer runtime.Producer) (*actor.PID,
 // Local implements runtime.Runtime.
 func (p *process) Local(path string) *actor.PID { return p.system.NewLocalPID(path) }
 
-// Peer implements runtime.Runtime. Clients are always right about addresses. Other nodes
-// know what SetPeer said; until then they take a node's id for its address.
+// Peer implements runtime.Runtime. Clients always know the current address. Other nodes use the address from SetPeer,
+// or the node's id if they have none.
 func (p *process) Peer(node model.NodeID, path string) *actor.PID {
 	if node == p.node.identity {
 		return p.Local(path)
@@ -103,8 +103,7 @@ func (p *process) SetPeer(node model.NodeID, place runtime.Place) {
 // PeerAt implements runtime.Runtime.
 func (p *process) PeerAt(address, path string) *actor.PID { return actor.NewPID(address, path) }
 
-// Halt implements runtime.Runtime: the node crashes, and the code that called
-// does not go on.
+// Halt implements runtime.Runtime: the node crashes, and the caller is aborted.
 func (p *process) Halt(reason error) {
 	if !p.dead {
 		p.log.Error("node halted", slog.Any("error", reason))
@@ -134,9 +133,8 @@ func (p *process) StartTimer(d time.Duration, fire func()) (cancel func()) {
 	return func() { p.world.cancel(e) }
 }
 
-// Offload implements runtime.Host: the work happens in one instant, some time
-// after it was asked for and some time before its result arrives, so that a crash
-// can fall before, after, or by Node.CrashAfter into it.
+// Offload implements runtime.Host. The work runs in one instant, with a delay before it and another before its result
+// arrives. A crash can thus happen before it, after it, or (with Node.CrashAfter) during it.
 func (p *process) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
 	p.push(p.world.draw(p.world.options.Disk)+p.node.diskWaits(), func() {
 		result, failure := runtime.RunWork(work)

@@ -2,8 +2,7 @@ package sim
 
 import "time"
 
-// event is something that will happen: fn at a virtual time, on a process or,
-// when that is nil, to the world.
+// event is a call of fn at a virtual time. It belongs to proc, or to the world if proc is nil.
 type event struct {
 	at        time.Duration
 	tie       uint64 // seeded: the order among events of the same instant
@@ -26,8 +25,7 @@ func (e *event) before(o *event) bool {
 	return e.seq < o.seq
 }
 
-// queue is a binary heap of events that knows where each one is, so that a
-// stopped timer costs no memory until it would have been due.
+// queue is a binary heap of events. Each event knows its index, so that a stopped timer can be removed at once.
 type queue struct{ events []*event }
 
 func (q *queue) peek() *event {

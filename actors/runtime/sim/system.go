@@ -10,9 +10,8 @@ import (
 	cmap "github.com/orcaman/concurrent-map"
 )
 
-// pattern is the one actor system that protoactor made. Making one costs
-// milliseconds and megabytes, nearly all of it for a process registry of 1024
-// concurrent maps, so the others are copies of it with small parts of their own.
+// pattern is the template for all simulated actor systems. NewActorSystem costs milliseconds and megabytes, mostly for
+// a registry of 1024 concurrent maps, so newSystem copies this one and gives the copy a small registry.
 var pattern = sync.OnceValue(func() *actor.ActorSystem {
 	return actor.NewActorSystem(
 		actor.WithDeadLetterThrottleInterval(365*24*time.Hour),
@@ -20,7 +19,7 @@ var pattern = sync.OnceValue(func() *actor.ActorSystem {
 	)
 })
 
-// newSystem makes an actor system that shares nothing changeable with another.
+// newSystem makes an actor system that shares no mutable state with another.
 func newSystem(address string, incarnation uint64, resolve actor.AddressResolver) *actor.ActorSystem {
 	system := *pattern()
 	system.ID = address
@@ -28,7 +27,7 @@ func newSystem(address string, incarnation uint64, resolve actor.AddressResolver
 		ActorSystem: &system,
 		Address:     address,
 		LocalPIDs:   &actor.SliceMap{LocalPIDs: []cmap.ConcurrentMap{cmap.New()}},
-		// So that no generated name is one of an earlier incarnation.
+		// Generated names must differ from those of earlier incarnations.
 		SequenceID: incarnation << 32,
 	}
 	system.ProcessRegistry.RegisterAddressResolver(resolve)

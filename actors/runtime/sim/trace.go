@@ -33,7 +33,7 @@ func (w *World) record(p *process, actorName, kind, message string, bytes []byte
 	_, _ = w.hash.Write(b)
 	_, _ = w.hash.Write(bytes)
 	if w.trace != nil {
-		// A trace is for a person; a writer that fails has only itself to blame.
+		// The trace is only a debugging aid, so write errors are ignored.
 		_, _ = fmt.Fprintf(w.trace, "%14v %s.%d %s: %s %s %dB\n", w.now, node, incarnation, actorName, kind, message, len(bytes))
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"tiercel/cluster/model"
 )
 
-// watch is one actor here that wants to hear of the end of one there.
+// watch is a local actor's watch of a remote actor.
 type watch struct{ watcher, watchee string }
 
-// watchRemote registers a watch and asks the other node. If that cannot be
-// reached, the watcher hears so after the detection delay.
+// watchRemote registers a watch and sends it to the other node. If that node is unreachable, the watcher gets
+// Terminated after the detection delay.
 func (p *process) watchRemote(to string, watcher, watchee string) {
 	entry := watch{watcher, watchee}
 	if !slices.Contains(p.watches[to], entry) {
@@ -50,7 +50,7 @@ func (p *process) detectLoss(of string) {
 	})
 }
 
-// linkLost tells both ends.
+// linkLost makes both nodes detect the lost connection.
 func (w *World) linkLost(a, b model.NodeID) {
 	for _, r := range [...]route{{a, b}, {b, a}} {
 		if n, other := w.byID[r.from], w.byID[r.to]; n != nil && n.proc != nil && other != nil {
@@ -59,8 +59,8 @@ func (w *World) linkLost(a, b model.NodeID) {
 	}
 }
 
-// nodeLost breaks every link of a node that went down. What is on its way to it
-// is lost; of what it sent, a part is already in the network and still arrives.
+// nodeLost breaks every link of a node that went down. Messages in flight to it are lost. Some of the messages that it
+// sent still arrive.
 func (w *World) nodeLost(gone *Node) {
 	for _, n := range w.nodes {
 		if n == gone {

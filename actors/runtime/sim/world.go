@@ -29,7 +29,7 @@ type World struct {
 	running *process // whose event is being executed
 	nodes   []*Node  // in the order they were added
 	byID    map[model.NodeID]*Node
-	byAddr  map[string]*Node // who has an address now
+	byAddr  map[string]*Node // current owner of each address
 	links   map[route]*link
 	chaos   Chaos
 	hash    *xxhash.Digest
@@ -38,7 +38,7 @@ type World struct {
 	scratch []byte
 }
 
-// NewWorld makes an empty world in which all chance comes from seed.
+// NewWorld makes an empty world in which all randomness comes from seed.
 func NewWorld(seed uint64, options Options) *World {
 	options.fill()
 	return &World{
@@ -51,8 +51,8 @@ func NewWorld(seed uint64, options Options) *World {
 	}
 }
 
-// Tap lets somebody see what goes over the network between nodes: sender, receiver,
-// the full name of the message and its size on the wire. It must change nothing.
+// Tap sets a function that observes each message between nodes: sender, receiver, full type name and size on the wire.
+// The function must not change the world.
 func (w *World) Tap(see func(from, to model.NodeID, message string, bytes int)) { w.tap = see }
 
 // AddNode adds a node and boots it: boot spawns its top-level actors, now and
@@ -77,8 +77,8 @@ func (w *World) addNode(n *Node) *Node {
 	return n
 }
 
-// AddCopy adds a node at an address of its own that says it is another one, as one does
-// that was started on a copy of the other's disk. Who sends to the node sends to the other.
+// AddCopy adds a node with its own address that claims another node's identity, as if it was started on a copy of that
+// node's disk. Messages addressed to that identity still go to the original.
 func (w *World) AddCopy(address, of model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error) *Node {
 	return w.addNode(&Node{id: address, identity: of, fs: fs, incarnation: incarnation, boot: boot})
 }
@@ -88,15 +88,14 @@ func (w *World) AddNodeAt(address string, id model.NodeID, fs *vfs.MemFS, incarn
 	return w.addNode(&Node{id: id, identity: id, address: address, fs: fs, incarnation: incarnation, boot: boot})
 }
 
-// Client adds a node with an empty disk and no actors: the place for a test's
-// own actors, by its Runtime. It finds every node wherever that is.
+// Client adds a node with an empty disk and no actors. A test spawns its own actors on that node's Runtime. It always
+// knows the address of every node.
 func (w *World) Client(name string) *Node {
 	id := model.NodeID(name)
 	return w.addNode(&Node{id: id, identity: id, client: true, fs: vfs.NewMemFS(w.random.Uint64()), incarnation: 1, boot: func(runtime.Runtime) error { return nil }})
 }
 
-// at returns the node that has an address now, nil: nobody. An address may be a name
-// for a node, see NameOf.
+// at returns the node that has an address now, or nil. An address may be a name for a node, see NameOf.
 func (w *World) at(address string) *Node {
 	if id, isName := strings.CutPrefix(address, namePrefix); isName {
 		return w.byID[model.NodeID(id)]
@@ -115,7 +114,7 @@ func (w *World) Node(id model.NodeID) *Node { return w.byID[id] }
 // Nodes lists all nodes in the order they were added.
 func (w *World) Nodes() []*Node { return append([]*Node(nil), w.nodes...) }
 
-// Rand is the world's source of chance, for the test's own decisions.
+// Rand is the world's source of randomness, for the test's own decisions.
 func (w *World) Rand() *rand.Rand { return w.random }
 
 // Now is the world's time; node clocks agree with it unless their rate was set.
@@ -124,18 +123,17 @@ func (w *World) Now() time.Time { return epoch.Add(w.now) }
 // Elapsed is how much virtual time has passed.
 func (w *World) Elapsed() time.Duration { return w.now }
 
-// Events counts what has happened.
+// Events returns the number of events executed so far.
 func (w *World) Events() int { return w.events }
 
-// At calls fn after d, between two events of the nodes. Calls for the same
-// instant come in the order they were asked for.
+// At calls fn after d, between two events of the nodes. Calls for the same instant run in the order they were
+// scheduled.
 func (w *World) At(d time.Duration, fn func()) { w.push(nil, d, fn) }
 
-// Step executes the next event; false when there is none.
+// Step executes the next event. It returns false if there is none.
 func (w *World) Step() bool { return w.step(math.MaxInt64) }
 
-// step executes the next event that is due by end. Events of processes that
-// have ended are void, those of paused ones wait.
+// step executes the next event that is due by end. It drops events of dead processes and parks events of paused ones.
 func (w *World) step(end time.Duration) bool {
 	for {
 		e := w.queue.peek()
@@ -175,8 +173,7 @@ func (w *World) RunUntil(cond func() bool, limit time.Duration) bool {
 	return true
 }
 
-// execute runs an event. A Halt leaves the code that called it by a panic,
-// which ends here at the latest.
+// execute runs an event, and recovers the panic with which Halt aborts its caller.
 func (w *World) execute(e *event) {
 	w.running = e.proc
 	defer func() {

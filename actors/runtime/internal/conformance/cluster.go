@@ -65,7 +65,7 @@ func (f scripted) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 
 func always(f scripted) runtime.Producer { return func() runtime.Actor { return f } }
 
-// notes is what actors leave for the test to see.
+// notes collects the events that actors record for the test.
 type notes struct {
 	mu   sync.Mutex
 	list []string
@@ -94,7 +94,7 @@ func (n *notes) count(s string) (found int) {
 	return found
 }
 
-// say is the message of these scenarios: a word.
+// say returns a test message that carries word.
 func say(word string) *messages.Stat { return &messages.Stat{Path: word} }
 
 func spawn(t *testing.T, on runtime.Host, name string, p runtime.Producer) *actor.PID {
@@ -104,8 +104,8 @@ func spawn(t *testing.T, on runtime.Host, name string, p runtime.Producer) *acto
 	return pid
 }
 
-// connected makes A and B speak to each other on both lanes, either way. What is sent
-// before there is a connection is lost where making one takes long; after this it is not.
+// connected waits until A and B have exchanged messages in both directions on both lanes. Before that, a slow
+// connection setup may lose messages.
 func connected(t *testing.T, c Cluster) {
 	t.Helper()
 	spawn(t, c.B(), "door", always(func(ctx *runtime.Context, msg any) {

@@ -72,7 +72,7 @@ func timers(t *testing.T, c Cluster) {
 			assert.Equal(t, began.Year(), ctx.Now().Year())
 		case due:
 			got.add(m.word)
-			if m.word == "early" { // of two that are due at once, after a pause, either may be first
+			if m.word == "early" { // started only now: after a pause, two due timers fire in any order
 				ctx.After(30*time.Millisecond, due{"late"})
 			}
 		}
@@ -221,7 +221,7 @@ func oversize(t *testing.T, c Cluster) {
 func bulkLane(t *testing.T, c Cluster) {
 	connected(t, c)
 	const parts, size = 6, 5 << 20
-	rounds := []*notes{{}, {}, {}} // a connection may end in a pause of the machine: then all is sent again
+	rounds := []*notes{{}, {}, {}} // a stall of the machine may break the connection; then all is resent
 	done := func() int { return slices.IndexFunc(rounds, func(n *notes) bool { return len(n.all()) == parts }) }
 	spawn(t, c.B(), "echo", always(func(ctx *runtime.Context, msg any) {
 		if m, ok := msg.(*messages.Put); ok {

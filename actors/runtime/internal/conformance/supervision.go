@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// noted is an actor that writes its life down and panics when told "boom".
+// noted returns an actor that records its life-cycle events and panics on "boom".
 func noted(got *notes, name string) runtime.Producer {
 	return always(func(_ *runtime.Context, msg any) {
 		switch m := msg.(type) {
@@ -170,7 +170,7 @@ func rootHalts(t *testing.T, c Cluster) {
 	assert.ErrorContains(t, c.Halted(), "planted")
 }
 
-// watching is an actor on A that watches an actor of B and says what it hears.
+// watching spawns an actor on A that watches an actor of B and records what it receives.
 func watching(t *testing.T, c Cluster, path string) *notes {
 	connected(t, c)
 	var got notes
