@@ -141,6 +141,17 @@ drill-upgrade:
 		echo "upgrade: NOT RUN, this clone has no history of $(RELEASED)"; \
 	fi
 
+# The alert rules against their tests. Then all alerts and panels on a real Prometheus, while a drill hurts its cluster.
+.PHONY: monitoring
+drills: monitoring
+monitoring:
+	@if command -v prometheus >/dev/null 2>&1 && command -v promtool >/dev/null 2>&1; then \
+		promtool check rules deploy/monitoring/alerts.yaml && promtool test rules deploy/monitoring/alerts_test.yaml && \
+		go test -count=1 -timeout 20m -tags monitoring -run TestMonitoring $(DRILLS); \
+	else \
+		echo "monitoring: NOT RUN, it needs prometheus and promtool"; \
+	fi
+
 # The Python client against real nodes. PYTHON names the interpreter.
 PYTHON ?= python3
 python:

@@ -133,6 +133,6 @@ func (c *call) refuse(err error, reason string) error {
 func newRefusedRequests() *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "tiercel_http_refused_requests_total",
-		Help: "Requests refused for who sent them: unauthenticated, permission_denied, or not_found for another tenant.",
+		Help: "Requests refused for who sent them.",
 	}, []string{"reason"})
 }

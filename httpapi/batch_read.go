@@ -48,6 +48,7 @@ func (c *call) readFiles() error {
 		err = held.take(2 * crowdedPieceBytes)
 	}
 	st := &tarStream{s: c.s, tenant: tenant, paths: paths, held: held, route: c.route, start: c.start, id: string(c.id)}
+	st.base = c.base()
 	if err == nil {
 		err = st.lookAhead()
 	}
@@ -163,6 +164,8 @@ func decodePaths(text []byte) ([]string, error) {
 
 // tarStream is the body of a POST /batch/read, made as the client takes it.
 type tarStream struct {
+	base context.Context // of the request
+
 	s      *Server
 	tenant string
 	paths  []string   // not looked up yet
@@ -203,7 +206,7 @@ func (st *tarStream) lookAhead() error {
 	n := min(len(st.paths), statAhead)
 	st.ahead = make([]foundRow, n)
 	var asked sync.WaitGroup
-	ctx, cancel := context.WithTimeout(st.s.base, st.s.cfg.RequestTimeout)
+	ctx, cancel := context.WithTimeout(st.base, st.s.cfg.RequestTimeout)
 	defer cancel()
 	for i, path := range st.paths[:n] {
 		st.ahead[i].path = path
@@ -276,7 +279,7 @@ func (st *tarStream) piece() error {
 }
 
 func (st *tarStream) read(src *source, from, to int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(st.s.base, st.s.cfg.RequestTimeout)
+	ctx, cancel := context.WithTimeout(st.base, st.s.cfg.RequestTimeout)
 	defer cancel()
 	return src.read(ctx, from, to, int64(cap(*st.buf)), (*st.buf)[:0])
 }
@@ -323,7 +326,7 @@ func (st *tarStream) entry(f foundRow) error {
 }
 
 func (st *tarStream) stat(path string) (*messages.StatReply, error) {
-	ctx, cancel := context.WithTimeout(st.s.base, st.s.cfg.RequestTimeout)
+	ctx, cancel := context.WithTimeout(st.base, st.s.cfg.RequestTimeout)
 	defer cancel()
 	return statFile(ctx, st.s.gw, st.tenant, path, false)
 }

@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -25,13 +27,13 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 		response.SetConnectionClose()
 		return []byte(response.String())
 	})
-	metrics := s.met.route(name, "any")
+	metrics := s.met.beside(name)
 	front := net.Listener(own)
 	if s.cfg.TLS != nil {
 		front = &secretListener{own, s}
 	}
 	server := &fasthttp.Server{
-		Name: s.http.Name, Handler: s.beside(metrics, handler, refusal),
+		Name: s.http.Name, Handler: s.traced(name, s.beside(metrics, handler, refusal)),
 		HeaderReceived: s.headerReceived, Logger: s.http.Logger,
 		StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true,
 		ReadBufferSize: s.http.ReadBufferSize, WriteBufferSize: s.http.WriteBufferSize, ReadTimeout: s.http.ReadTimeout, IdleTimeout: s.http.IdleTimeout,
@@ -39,7 +41,7 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
 			if e := unreadable(ctx, err); e != nil {
 				refusal(&ctx.Response, e)
-				metrics.observe(ctx.Response.StatusCode(), 0)
+				metrics[0].observeBeside(ctx, 0) // its method is not known
 			}
 		},
 	}
@@ -60,11 +62,11 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 const framingUnknown = 1 << 50
 
 // beside counts requests of another protocol and gives their bodies our patience.
-func (s *Server) beside(metrics *routeMetrics, handler fasthttp.RequestHandler, refusal Refusal) fasthttp.RequestHandler {
+func (s *Server) beside(metrics *besideMetrics, handler fasthttp.RequestHandler, refusal Refusal) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) {
 		start := time.Now()
-		defer func() { metrics.observe(ctx.Response.StatusCode(), time.Since(start)) }()
 		defer s.closeIfStopping(ctx)
+		defer func() { metrics[methodIndex(ctx)].observeBeside(ctx, time.Since(start)) }()
 		if c := connOf(ctx.Conn()); c != nil {
 			announced := ctx.Request.Header.ContentLength() // -1: chunked
 			c.beginResponse()
@@ -93,4 +95,34 @@ func (s *Server) beside(metrics *routeMetrics, handler fasthttp.RequestHandler, 
 // CountRefusal counts a request of another protocol that was refused as unauthenticated or permission_denied.
 func (s *Server) CountRefusal(reason model.Code) {
 	s.met.refusedRequests.WithLabelValues(string(reason)).Inc()
+}
+
+// knownMethods bounds the label method. The first stands for all that are not listed.
+var knownMethods = [...]string{"any", "GET", "PUT", "HEAD", "POST", "DELETE"}
+
+// besideMetrics are the metrics of another protocol, by method.
+type besideMetrics [len(knownMethods)]*routeMetrics
+
+func (m *httpMetrics) beside(name string) *besideMetrics {
+	var b besideMetrics
+	for i, method := range knownMethods {
+		b[i] = m.route(name, method)
+	}
+	return &b
+}
+
+func methodIndex(ctx *fasthttp.RequestCtx) int {
+	return max(0, slices.Index(knownMethods[:], string(ctx.Method())))
+}
+
+// observeBeside counts one answered request, and the code of its error if that is XML as in S3.
+func (r *routeMetrics) observeBeside(ctx *fasthttp.RequestCtx, took time.Duration) {
+	r.observe(ctx.Response.StatusCode(), took)
+	if ctx.Response.StatusCode() < fasthttp.StatusBadRequest || ctx.Response.IsBodyStream() {
+		return
+	}
+	_, rest, _ := bytes.Cut(ctx.Response.Body(), []byte("<Code>"))
+	if code, _, ok := bytes.Cut(rest, []byte("</Code>")); ok {
+		r.countError(string(code))
+	}
 }

@@ -70,5 +70,6 @@ func TestBeside_ErrorsArriveAndAreCounted(t *testing.T) {
 	} {
 		assert.Equal(t, want, string(w.raw(request).body))
 	}
-	assert.Equal(t, 3.0, valueOf(w.server.met.requests.WithLabelValues("other", "any", "4xx")))
+	assert.Equal(t, 1.0, valueOf(w.server.met.requests.WithLabelValues("other", "PUT", "4xx")))
+	assert.Equal(t, 2.0, valueOf(w.server.met.requests.WithLabelValues("other", "any", "4xx")))
 }

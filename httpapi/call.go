@@ -161,6 +161,7 @@ func (c *call) fail(err error) {
 	}
 	e := clientError(err)
 	c.failed = e.Code
+	c.route.metrics.countError(string(e.Code))
 	if e.Code == model.CodeInternal || e.Code == model.CodeCorrupt {
 		c.s.cfg.Logger.Error("http request failed", "request_id", string(c.id),
 			"route", c.route.pattern, "code", string(e.Code), "error", err.Error())
@@ -192,7 +193,7 @@ func (c *call) answerJSON(status int) {
 
 // context is the time the gateway has for this request.
 func (c *call) context(d time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(c.s.base, d)
+	return context.WithTimeout(c.base(), d)
 }
 
 // filePath and tenant name the file a request is about.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
 )
 
 // DefaultMaxConnections is the default of Config.MaxConnections.
@@ -18,6 +19,14 @@ type Config struct {
 	Logger *slog.Logger
 	// Registry is where the metrics go, and what /metrics shows; default a new one.
 	Registry *prometheus.Registry
+	// MasterTerm returns the term in which this node is the master, or 0; nil: it never is. Only the master has the
+	// metrics of the cluster.
+	MasterTerm func() uint64
+	// ScrapePatience is how long a scrape of the master waits for new figures of the cluster before it shows the
+	// previous ones. Default 250 ms.
+	ScrapePatience time.Duration
+	// Tracer gets a span for each sampled request of the API and of S3; nil: tracing is off.
+	Tracer trace.Tracer
 	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
 	Tokens Tokens
 	// TLS is what connections must speak; nil: plain TCP.
@@ -93,6 +102,10 @@ func (c Config) withDefaults() Config {
 	if c.Registry == nil {
 		c.Registry = prometheus.NewRegistry()
 	}
+	if c.MasterTerm == nil {
+		c.MasterTerm = func() uint64 { return 0 }
+	}
+	orInt(&c.ScrapePatience, 250*time.Millisecond)
 	orInt(&c.MaxHeaderBytes, 24<<10)
 	orInt(&c.MaxConnections, DefaultMaxConnections)
 	orInt(&c.MaxConnectionsPerIP, 1024)

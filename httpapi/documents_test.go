@@ -202,6 +202,7 @@ func TestMetrics_CountRequestsByRouteAndNeverByPath(t *testing.T) {
 		`tiercel_http_requests_total{method="GET",route="/api/v1/storage/files/{path}",status="4xx"} 1`,
 		`tiercel_http_requests_total{method="any",route="unknown",status="4xx"} 1`,
 		`tiercel_http_request_duration_seconds_count{method="PUT",route="/api/v1/storage/files/{path}"} 2`,
+		`tiercel_http_errors_total{code="not_found",method="GET",route="/api/v1/storage/files/{path}"} 1`,
 		`tiercel_http_requests_in_flight 1`,
 		`tiercel_other_things_total 0`,
 	} {
@@ -210,6 +211,8 @@ func TestMetrics_CountRequestsByRouteAndNeverByPath(t *testing.T) {
 	assert.Regexp(t, `tiercel_http_open_connections [1-9]`, text)
 	assert.NotContains(t, text, "secret")
 	assert.NotContains(t, text, "nowhere")
+	assert.NotRegexp(t, `5xx|DELETE`, text, "series appear on first use")
+	assert.NotContains(t, text, "tiercel_cluster_", "this node is not the master")
 	assert.Greater(t, valueOf(w.server.met.bytesIn), 100_000.0)
 	assert.NotEmpty(t, r.header.Get("X-Request-Id"))
 }

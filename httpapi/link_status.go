@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -70,12 +68,13 @@ func (s *Server) knownLinks() []*messages.LinkStatus {
 	return all
 }
 
-// warnOfLinks adds the links that need attention to a status that a master has just answered.
-func (s *Server) warnOfLinks(a *api.ClusterStatus) {
+// warnOfLinks adds the links that need attention to a status that a master has just answered. It returns all links.
+func (s *Server) warnOfLinks(a *api.ClusterStatus) []*messages.LinkStatus {
 	if a.Unchecked || a.State == "no_master" {
-		return
+		return nil
 	}
-	for _, l := range s.knownLinks() {
+	links := s.knownLinks()
+	for _, l := range links {
 		warn := func(format string, detail any) {
 			a.Warnings = append(a.Warnings, fmt.Sprintf(format, l.Link.Scope.Name, detail))
 		}
@@ -98,52 +97,5 @@ func (s *Server) warnOfLinks(a *api.ClusterStatus) {
 			a.State = "degraded"
 		}
 	}
-}
-
-// linkGauges are the metrics of each link. A cluster has at most 64 links, which bounds the label.
-var linkGauges = []struct {
-	desc  *prometheus.Desc
-	value func(api.Link) float64
-}{
-	{linkDesc("lag_seconds", "Age of the oldest change that may not have arrived."),
-		func(l api.Link) float64 { return l.LagSeconds }},
-	{linkDesc("backlog_files", "Changed paths that were not sent yet."),
-		func(l api.Link) float64 { return float64(l.Backlog.Files) }},
-	{linkDesc("backlog_bytes", "Content that was not sent yet."),
-		func(l api.Link) float64 { return float64(l.Backlog.Bytes) }},
-	{linkDesc("held_files", "Files that cannot be sent."),
-		func(l api.Link) float64 { return float64(l.Held) }},
-	{linkDesc("conflict_files", "Versions that lost a conflict and are kept."),
-		func(l api.Link) float64 { return float64(l.Conflicts) }},
-	{linkDesc("connected", "1 while the two clusters have contact, otherwise 0."),
-		func(l api.Link) float64 {
-			if l.Error != nil {
-				return 0
-			}
-			return 1
-		}},
-}
-
-func linkDesc(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc("tiercel_link_"+name, help, []string{"link"}, nil)
-}
-
-// linkCollector reads the links for each scrape.
-type linkCollector struct{ s *Server }
-
-// Describe implements prometheus.Collector.
-func (linkCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, g := range linkGauges {
-		out <- g.desc
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (c linkCollector) Collect(out chan<- prometheus.Metric) {
-	for _, status := range c.s.knownLinks() {
-		l := newLink(status)
-		for _, g := range linkGauges {
-			out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(l), l.Name)
-		}
-	}
+	return links
 }

@@ -127,7 +127,7 @@ func TestLinks_FilesArePagedAcrossBothStates(t *testing.T) {
 
 func TestLinks_StatusAndMetricsShowTroubleAndDoNotWaitForAMaster(t *testing.T) {
 	links := &fakeLinks{}
-	w := inMemory(t, Config{Links: links})
+	w := inMemory(t, Config{Links: links, MasterTerm: func() uint64 { return 1 }, ScrapePatience: longEnough})
 	status := &messages.ClusterStatusReply{State: "healthy"}
 	w.gw.status = func() (*messages.ClusterStatusReply, error) { return status, nil }
 	shown := string(w.do("GET", storageURL+"/cluster/status", nil).body) + string(w.do("GET", "http://tiercel/metrics", nil).body)

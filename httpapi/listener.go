@@ -16,7 +16,7 @@ import (
 type listener struct {
 	net.Listener
 	limits *Config
-	met    *metrics
+	met    *httpMetrics
 	refuse func() []byte // a whole HTTP response
 
 	refusing chan struct{} // bounds the refusals being sent
@@ -34,7 +34,7 @@ type listener struct {
 // nothing for a connection without either.
 type ipKey struct{ addr netip.Addr }
 
-func newListener(ln net.Listener, limits *Config, met *metrics, refuse func() []byte) *listener {
+func newListener(ln net.Listener, limits *Config, met *httpMetrics, refuse func() []byte) *listener {
 	return &listener{
 		Listener: ln, limits: limits, met: met, refuse: refuse,
 		refusing: make(chan struct{}, min(max(limits.MaxConnections/4, 8), 256)), done: make(chan struct{}),

@@ -21,6 +21,7 @@ func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
 	ctx.Response.Reset()
 	ctx.Response.Header.SetCanonical(headerRequestID, id)
 	writeError(&ctx.Response, e, appendError(nil, e, id))
+	s.malformed.countError(string(e.Code))
 	s.malformed.observe(ctx.Response.StatusCode(), 0)
 }
 

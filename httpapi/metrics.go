@@ -1,15 +1,17 @@
 package httpapi
 
 import (
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are the edge's own. Labels are bounded: routes as they are written in
+// httpMetrics are the edge's own. Labels are bounded: routes as they are written in
 // routes.go, their methods, status classes; never a path.
-type metrics struct {
-	requests           *prometheus.CounterVec
+type httpMetrics struct {
+	requests, errors   *prometheus.CounterVec
 	duration           *prometheus.HistogramVec
 	bytesIn, bytesOut  prometheus.Counter
 	refusedConnections *prometheus.CounterVec
@@ -19,13 +21,16 @@ type metrics struct {
 
 var statusClasses = [...]string{"", "1xx", "2xx", "3xx", "4xx", "5xx"}
 
-func newMetrics(reg *prometheus.Registry) *metrics {
-	m := &metrics{
+func newMetrics(reg *prometheus.Registry) *httpMetrics {
+	m := &httpMetrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "tiercel_http_requests_total", Help: "Requests answered, by route, method and status class.",
+			Name: "tiercel_http_requests_total", Help: "Requests answered, by status class.",
 		}, []string{"route", "method", "status"}),
+		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "tiercel_http_errors_total", Help: "Errors answered, by the code of the API or of S3.",
+		}, []string{"route", "method", "code"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "tiercel_http_request_duration_seconds", Help: "Time from the header to the last byte handed to the connection.",
+			Name: "tiercel_http_request_duration_seconds", Help: "Time from the header to the answer.",
 			Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60},
 		}, []string{"route", "method"}),
 		bytesIn: prometheus.NewCounter(prometheus.CounterOpts{
@@ -38,16 +43,17 @@ func newMetrics(reg *prometheus.Registry) *metrics {
 			Name: "tiercel_http_refused_connections_total", Help: "Connections beyond a limit, by limit: total or address.",
 		}, []string{"limit"}),
 		cutResponses: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tiercel_http_cut_responses_total", Help: "Responses that ended before their declared length, whoever was the cause.",
+			Name: "tiercel_http_cut_responses_total", Help: "Responses that ended before their declared length.",
 		}),
 	}
 	m.refusedRequests = newRefusedRequests()
-	reg.MustRegister(m.requests, m.duration, m.bytesIn, m.bytesOut, m.refusedConnections, m.refusedRequests, m.cutResponses)
+	reg.MustRegister(m.requests, m.errors, m.duration)
+	reg.MustRegister(m.bytesIn, m.bytesOut, m.refusedConnections, m.refusedRequests, m.cutResponses)
 	return m
 }
 
 // gauges registers what is counted elsewhere and read on demand.
-func (m *metrics) gauges(reg *prometheus.Registry, inFlight, connections func() float64) {
+func (m *httpMetrics) gauges(reg *prometheus.Registry, inFlight, connections func() float64) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "tiercel_http_requests_in_flight", Help: "Requests under way, streamed responses included.",
@@ -58,16 +64,26 @@ func (m *metrics) gauges(reg *prometheus.Registry, inFlight, connections func() 
 	)
 }
 
-// routeMetrics are the metrics of one route and method, found once.
+// routeMetrics are the metrics of one route and method. Each series is made on its first use and then kept here.
 type routeMetrics struct {
-	byClass  [len(statusClasses)]prometheus.Counter
-	duration prometheus.Observer
+	byClass  [len(statusClasses)]func() prometheus.Counter
+	duration func() prometheus.Observer
+
+	newCode func(code string) prometheus.Counter
+	mu      sync.Mutex
+	byCode  map[string]prometheus.Counter
 }
 
-func (m *metrics) route(route, method string) *routeMetrics {
-	r := &routeMetrics{duration: m.duration.WithLabelValues(route, method)}
-	for class := 1; class < len(statusClasses); class++ {
-		r.byClass[class] = m.requests.WithLabelValues(route, method, statusClasses[class])
+func (m *httpMetrics) route(route, method string) *routeMetrics {
+	r := &routeMetrics{
+		duration: sync.OnceValue(func() prometheus.Observer { return m.duration.WithLabelValues(route, method) }),
+		newCode:  func(code string) prometheus.Counter { return m.errors.WithLabelValues(route, method, code) },
+		byCode:   make(map[string]prometheus.Counter),
+	}
+	for i, class := range statusClasses {
+		r.byClass[i] = sync.OnceValue(func() prometheus.Counter {
+			return m.requests.WithLabelValues(route, method, class)
+		})
 	}
 	return r
 }
@@ -75,7 +91,20 @@ func (m *metrics) route(route, method string) *routeMetrics {
 // observe counts one answered request.
 func (r *routeMetrics) observe(status int, took time.Duration) {
 	if class := status / 100; class >= 1 && class < len(statusClasses) {
-		r.byClass[class].Inc()
+		r.byClass[class]().Inc()
 	}
-	r.duration.Observe(took.Seconds())
+	r.duration().Observe(took.Seconds())
+}
+
+// countError counts an error that was answered. The code is one of the server's own, never text of a client.
+func (r *routeMetrics) countError(code string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	counter := r.byCode[code]
+	if counter == nil {
+		kept := strings.Clone(code)
+		counter = r.newCode(kept)
+		r.byCode[kept] = counter
+	}
+	counter.Inc()
 }

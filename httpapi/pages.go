@@ -2,10 +2,6 @@ package httpapi
 
 import (
 	_ "embed"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"github.com/valyala/fasthttp"
-	"github.com/valyala/fasthttp/fasthttpadaptor"
 )
 
 // openAPIDocument says in OpenAPI 3.1 what docs/api.md says; a test holds it to the routes.
@@ -32,16 +28,4 @@ func (c *call) dashboard() error {
 		"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; frame-ancestors 'none'; base-uri 'none'")
 	c.ctx.Response.SetBodyRaw(dashboardPage)
 	return nil
-}
-
-// metricsHandler answers /metrics from the configured registry.
-func (s *Server) metricsHandler() func(*call) error {
-	serve := fasthttpadaptor.NewFastHTTPHandler(promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{}))
-	return func(c *call) error {
-		serve(c.ctx)
-		if code := c.ctx.Response.StatusCode(); code != fasthttp.StatusOK {
-			c.s.cfg.Logger.Warn("metrics incomplete", "request_id", string(c.id), "status", code)
-		}
-		return nil
-	}
 }

@@ -21,7 +21,7 @@ type fetch struct {
 func (st *stream) readPiece(rest span) ([]byte, error) {
 	st.readAhead(rest)
 	if len(st.ahead) == 0 {
-		ctx, cancel := context.WithTimeout(st.s.base, st.s.cfg.RequestTimeout)
+		ctx, cancel := context.WithTimeout(st.base, st.s.cfg.RequestTimeout)
 		defer cancel()
 		return st.src.read(ctx, rest.from, rest.to, int64(cap(*st.buf)), (*st.buf)[:0])
 	}
@@ -44,7 +44,7 @@ func (st *stream) readAhead(rest span) {
 	}
 	for len(st.ahead) < readAheadPieces && rest.from < rest.to && st.s.streams.Load() < maxLargePieces/2 {
 		st.s.streams.Add(1)
-		ctx, cancel := context.WithTimeout(st.s.base, st.s.cfg.RequestTimeout)
+		ctx, cancel := context.WithTimeout(st.base, st.s.cfg.RequestTimeout)
 		f := &fetch{
 			span: span{rest.from, min(rest.to, rest.from+pieceBytes)},
 			src:  st.src, buf: largePieces.Get().(*[]byte), done: make(chan struct{}), cancel: cancel,

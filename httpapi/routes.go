@@ -140,7 +140,11 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 		s.routes = append(s.routes, s.newRoute("", d))
 	}
 	for _, rt := range s.routes {
-		r.Handle(rt.method, rt.pattern, s.handle(rt))
+		handler := s.handle(rt)
+		if strings.HasPrefix(rt.pattern, basePath) {
+			handler = s.traced(plainPattern(rt.pattern), handler)
+		}
+		r.Handle(rt.method, rt.pattern, handler)
 	}
 	r.NotFound = s.handle(s.stray(noRoute))
 	r.MethodNotAllowed = s.handle(s.stray(wrongMethod))

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
@@ -23,8 +24,10 @@ import (
 type Server struct {
 	cfg  Config
 	gw   Gateway
-	met  *metrics
+	met  *httpMetrics
 	http *fasthttp.Server
+
+	allMetrics *prometheus.Registry // Config.Registry and the tenants
 
 	routes    []*route
 	malformed *routeMetrics // requests that never reached a route
@@ -62,7 +65,6 @@ func New(cfg Config, gw Gateway) *Server {
 		func() float64 { return float64(s.inFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
 	s.linkTurns = make(chan struct{}, linkTurns)
-	s.cfg.Registry.MustRegister(linkCollector{s})
 	s.malformed = s.met.route("malformed", "any")
 	handler := s.buildRouter()
 	s.http = &fasthttp.Server{

@@ -37,6 +37,8 @@ type segment struct {
 // The first piece is read before the header is sent; if a later one fails, the
 // error makes the server cut the connection before the declared length.
 type stream struct {
+	base context.Context // of the request
+
 	s        *Server
 	src      source
 	segments []segment
@@ -56,6 +58,7 @@ type stream struct {
 // sendStream answers with the content, one range of it, or several.
 func (c *call) sendStream(ctx context.Context, src *source, spans []span) error {
 	st := &stream{s: c.s, src: *src, route: c.route, start: c.start, id: string(c.id)}
+	st.base = c.base()
 	resp := &c.ctx.Response
 	status, contentType, contentRange := fasthttp.StatusOK, "", ""
 	size := int64(src.row.SizeBytes)

@@ -126,7 +126,7 @@ func (x List_Of) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use List_Of.Descriptor instead.
 func (List_Of) EnumDescriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{24, 0}
+	return file_messages_actors_proto_rawDescGZIP(), []int{26, 0}
 }
 
 // The only registered type on the wire: an unknown inner type is refused, not a crash.
@@ -283,6 +283,7 @@ type Header struct {
 	Origin          string                 `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
 	BudgetMs        int64                  `protobuf:"varint,5,opt,name=budget_ms,json=budgetMs,proto3" json:"budget_ms,omitempty"`          // remaining time; 0: the default
 	CheckedOnly     bool                   `protobuf:"varint,6,opt,name=checked_only,json=checkedOnly,proto3" json:"checked_only,omitempty"` // of a read: it waits for a master, and is never answered unchecked
+	Traces          *TraceMarks            `protobuf:"bytes,15,opt,name=traces,proto3" json:"traces,omitempty"`                              // of a request; absent unless it carries sampled work
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -359,6 +360,118 @@ func (x *Header) GetCheckedOnly() bool {
 	return false
 }
 
+func (x *Header) GetTraces() *TraceMarks {
+	if x != nil {
+		return x.Traces
+	}
+	return nil
+}
+
+// Which items of a request belong to sampled traces (actors/runtime/spans).
+type TraceMarks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Marks         []*TraceMark           `protobuf:"bytes,1,rep,name=marks,proto3" json:"marks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TraceMarks) Reset() {
+	*x = TraceMarks{}
+	mi := &file_messages_actors_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TraceMarks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TraceMarks) ProtoMessage() {}
+
+func (x *TraceMarks) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TraceMarks.ProtoReflect.Descriptor instead.
+func (*TraceMarks) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TraceMarks) GetMarks() []*TraceMark {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+type TraceMark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TraceId       []byte                 `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	SpanId        []byte                 `protobuf:"bytes,2,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"` // of the parent span
+	Item          uint32                 `protobuf:"varint,3,opt,name=item,proto3" json:"item,omitempty"`                  // index in the request
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TraceMark) Reset() {
+	*x = TraceMark{}
+	mi := &file_messages_actors_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TraceMark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TraceMark) ProtoMessage() {}
+
+func (x *TraceMark) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TraceMark.ProtoReflect.Descriptor instead.
+func (*TraceMark) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TraceMark) GetTraceId() []byte {
+	if x != nil {
+		return x.TraceId
+	}
+	return nil
+}
+
+func (x *TraceMark) GetSpanId() []byte {
+	if x != nil {
+		return x.SpanId
+	}
+	return nil
+}
+
+func (x *TraceMark) GetItem() uint32 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
 type Error struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // model.Code
@@ -371,7 +484,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_messages_actors_proto_msgTypes[3]
+	mi := &file_messages_actors_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -383,7 +496,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[3]
+	mi := &file_messages_actors_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -396,7 +509,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{3}
+	return file_messages_actors_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Error) GetCode() string {
@@ -440,7 +553,7 @@ type Put struct {
 
 func (x *Put) Reset() {
 	*x = Put{}
-	mi := &file_messages_actors_proto_msgTypes[4]
+	mi := &file_messages_actors_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +565,7 @@ func (x *Put) String() string {
 func (*Put) ProtoMessage() {}
 
 func (x *Put) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[4]
+	mi := &file_messages_actors_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +578,7 @@ func (x *Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Put.ProtoReflect.Descriptor instead.
 func (*Put) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{4}
+	return file_messages_actors_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Put) GetHeader() *Header {
@@ -522,7 +635,7 @@ type PutReply struct {
 
 func (x *PutReply) Reset() {
 	*x = PutReply{}
-	mi := &file_messages_actors_proto_msgTypes[5]
+	mi := &file_messages_actors_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +647,7 @@ func (x *PutReply) String() string {
 func (*PutReply) ProtoMessage() {}
 
 func (x *PutReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[5]
+	mi := &file_messages_actors_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +660,7 @@ func (x *PutReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReply.ProtoReflect.Descriptor instead.
 func (*PutReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{5}
+	return file_messages_actors_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutReply) GetBodyHeld() bool {
@@ -654,7 +767,7 @@ type PutBatch struct {
 
 func (x *PutBatch) Reset() {
 	*x = PutBatch{}
-	mi := &file_messages_actors_proto_msgTypes[6]
+	mi := &file_messages_actors_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +779,7 @@ func (x *PutBatch) String() string {
 func (*PutBatch) ProtoMessage() {}
 
 func (x *PutBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[6]
+	mi := &file_messages_actors_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +792,7 @@ func (x *PutBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBatch.ProtoReflect.Descriptor instead.
 func (*PutBatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{6}
+	return file_messages_actors_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PutBatch) GetHeader() *Header {
@@ -708,7 +821,7 @@ type PutBatchReply struct {
 
 func (x *PutBatchReply) Reset() {
 	*x = PutBatchReply{}
-	mi := &file_messages_actors_proto_msgTypes[7]
+	mi := &file_messages_actors_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -720,7 +833,7 @@ func (x *PutBatchReply) String() string {
 func (*PutBatchReply) ProtoMessage() {}
 
 func (x *PutBatchReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[7]
+	mi := &file_messages_actors_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -733,7 +846,7 @@ func (x *PutBatchReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBatchReply.ProtoReflect.Descriptor instead.
 func (*PutBatchReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{7}
+	return file_messages_actors_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PutBatchReply) GetHeader() *Header {
@@ -770,7 +883,7 @@ type OpenUpload struct {
 
 func (x *OpenUpload) Reset() {
 	*x = OpenUpload{}
-	mi := &file_messages_actors_proto_msgTypes[8]
+	mi := &file_messages_actors_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +895,7 @@ func (x *OpenUpload) String() string {
 func (*OpenUpload) ProtoMessage() {}
 
 func (x *OpenUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[8]
+	mi := &file_messages_actors_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +908,7 @@ func (x *OpenUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenUpload.ProtoReflect.Descriptor instead.
 func (*OpenUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{8}
+	return file_messages_actors_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OpenUpload) GetHeader() *Header {
@@ -824,7 +937,7 @@ type OpenUploadReply struct {
 
 func (x *OpenUploadReply) Reset() {
 	*x = OpenUploadReply{}
-	mi := &file_messages_actors_proto_msgTypes[9]
+	mi := &file_messages_actors_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -836,7 +949,7 @@ func (x *OpenUploadReply) String() string {
 func (*OpenUploadReply) ProtoMessage() {}
 
 func (x *OpenUploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[9]
+	mi := &file_messages_actors_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -849,7 +962,7 @@ func (x *OpenUploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenUploadReply.ProtoReflect.Descriptor instead.
 func (*OpenUploadReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{9}
+	return file_messages_actors_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenUploadReply) GetHeader() *Header {
@@ -892,7 +1005,7 @@ type UploadPart struct {
 
 func (x *UploadPart) Reset() {
 	*x = UploadPart{}
-	mi := &file_messages_actors_proto_msgTypes[10]
+	mi := &file_messages_actors_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1017,7 @@ func (x *UploadPart) String() string {
 func (*UploadPart) ProtoMessage() {}
 
 func (x *UploadPart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[10]
+	mi := &file_messages_actors_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1030,7 @@ func (x *UploadPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPart.ProtoReflect.Descriptor instead.
 func (*UploadPart) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{10}
+	return file_messages_actors_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UploadPart) GetHeader() *Header {
@@ -961,7 +1074,7 @@ type UploadPartReply struct {
 
 func (x *UploadPartReply) Reset() {
 	*x = UploadPartReply{}
-	mi := &file_messages_actors_proto_msgTypes[11]
+	mi := &file_messages_actors_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1086,7 @@ func (x *UploadPartReply) String() string {
 func (*UploadPartReply) ProtoMessage() {}
 
 func (x *UploadPartReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[11]
+	mi := &file_messages_actors_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1099,7 @@ func (x *UploadPartReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadPartReply.ProtoReflect.Descriptor instead.
 func (*UploadPartReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{11}
+	return file_messages_actors_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UploadPartReply) GetHeader() *Header {
@@ -1036,7 +1149,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_messages_actors_proto_msgTypes[12]
+	mi := &file_messages_actors_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1161,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[12]
+	mi := &file_messages_actors_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1174,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{12}
+	return file_messages_actors_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FinishUpload) GetHeader() *Header {
@@ -1102,7 +1215,7 @@ type DropUpload struct {
 
 func (x *DropUpload) Reset() {
 	*x = DropUpload{}
-	mi := &file_messages_actors_proto_msgTypes[13]
+	mi := &file_messages_actors_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1227,7 @@ func (x *DropUpload) String() string {
 func (*DropUpload) ProtoMessage() {}
 
 func (x *DropUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[13]
+	mi := &file_messages_actors_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1240,7 @@ func (x *DropUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUpload.ProtoReflect.Descriptor instead.
 func (*DropUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{13}
+	return file_messages_actors_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DropUpload) GetHeader() *Header {
@@ -1156,7 +1269,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_messages_actors_proto_msgTypes[14]
+	mi := &file_messages_actors_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1281,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[14]
+	mi := &file_messages_actors_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1294,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{14}
+	return file_messages_actors_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Delete) GetHeader() *Header {
@@ -1225,7 +1338,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_messages_actors_proto_msgTypes[15]
+	mi := &file_messages_actors_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1350,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[15]
+	mi := &file_messages_actors_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1363,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{15}
+	return file_messages_actors_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Move) GetHeader() *Header {
@@ -1300,7 +1413,7 @@ type Compose struct {
 
 func (x *Compose) Reset() {
 	*x = Compose{}
-	mi := &file_messages_actors_proto_msgTypes[16]
+	mi := &file_messages_actors_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1425,7 @@ func (x *Compose) String() string {
 func (*Compose) ProtoMessage() {}
 
 func (x *Compose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[16]
+	mi := &file_messages_actors_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1438,7 @@ func (x *Compose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Compose.ProtoReflect.Descriptor instead.
 func (*Compose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{16}
+	return file_messages_actors_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Compose) GetHeader() *Header {
@@ -1364,7 +1477,7 @@ type EditVersions struct {
 
 func (x *EditVersions) Reset() {
 	*x = EditVersions{}
-	mi := &file_messages_actors_proto_msgTypes[17]
+	mi := &file_messages_actors_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1489,7 @@ func (x *EditVersions) String() string {
 func (*EditVersions) ProtoMessage() {}
 
 func (x *EditVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[17]
+	mi := &file_messages_actors_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1502,7 @@ func (x *EditVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditVersions.ProtoReflect.Descriptor instead.
 func (*EditVersions) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{17}
+	return file_messages_actors_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *EditVersions) GetHeader() *Header {
@@ -1451,7 +1564,7 @@ type EditLink struct {
 
 func (x *EditLink) Reset() {
 	*x = EditLink{}
-	mi := &file_messages_actors_proto_msgTypes[18]
+	mi := &file_messages_actors_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1463,7 +1576,7 @@ func (x *EditLink) String() string {
 func (*EditLink) ProtoMessage() {}
 
 func (x *EditLink) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[18]
+	mi := &file_messages_actors_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1476,7 +1589,7 @@ func (x *EditLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditLink.ProtoReflect.Descriptor instead.
 func (*EditLink) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{18}
+	return file_messages_actors_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EditLink) GetHeader() *Header {
@@ -1504,7 +1617,7 @@ type MutationReply struct {
 
 func (x *MutationReply) Reset() {
 	*x = MutationReply{}
-	mi := &file_messages_actors_proto_msgTypes[19]
+	mi := &file_messages_actors_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1629,7 @@ func (x *MutationReply) String() string {
 func (*MutationReply) ProtoMessage() {}
 
 func (x *MutationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[19]
+	mi := &file_messages_actors_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1642,7 @@ func (x *MutationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MutationReply.ProtoReflect.Descriptor instead.
 func (*MutationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{19}
+	return file_messages_actors_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MutationReply) GetHeader() *Header {
@@ -1567,7 +1680,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_messages_actors_proto_msgTypes[20]
+	mi := &file_messages_actors_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1579,7 +1692,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[20]
+	mi := &file_messages_actors_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1592,7 +1705,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{20}
+	return file_messages_actors_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Stat) GetHeader() *Header {
@@ -1649,7 +1762,7 @@ type StatReply struct {
 
 func (x *StatReply) Reset() {
 	*x = StatReply{}
-	mi := &file_messages_actors_proto_msgTypes[21]
+	mi := &file_messages_actors_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1774,7 @@ func (x *StatReply) String() string {
 func (*StatReply) ProtoMessage() {}
 
 func (x *StatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[21]
+	mi := &file_messages_actors_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1787,7 @@ func (x *StatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatReply.ProtoReflect.Descriptor instead.
 func (*StatReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{21}
+	return file_messages_actors_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StatReply) GetHeader() *Header {
@@ -1770,7 +1883,7 @@ type ReadManifest struct {
 
 func (x *ReadManifest) Reset() {
 	*x = ReadManifest{}
-	mi := &file_messages_actors_proto_msgTypes[22]
+	mi := &file_messages_actors_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1895,7 @@ func (x *ReadManifest) String() string {
 func (*ReadManifest) ProtoMessage() {}
 
 func (x *ReadManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[22]
+	mi := &file_messages_actors_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1908,7 @@ func (x *ReadManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifest.ProtoReflect.Descriptor instead.
 func (*ReadManifest) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{22}
+	return file_messages_actors_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadManifest) GetHeader() *Header {
@@ -1854,7 +1967,7 @@ type ReadManifestReply struct {
 
 func (x *ReadManifestReply) Reset() {
 	*x = ReadManifestReply{}
-	mi := &file_messages_actors_proto_msgTypes[23]
+	mi := &file_messages_actors_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +1979,7 @@ func (x *ReadManifestReply) String() string {
 func (*ReadManifestReply) ProtoMessage() {}
 
 func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[23]
+	mi := &file_messages_actors_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +1992,7 @@ func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifestReply.ProtoReflect.Descriptor instead.
 func (*ReadManifestReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{23}
+	return file_messages_actors_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadManifestReply) GetHeader() *Header {
@@ -1945,7 +2058,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_messages_actors_proto_msgTypes[24]
+	mi := &file_messages_actors_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2070,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[24]
+	mi := &file_messages_actors_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2083,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{24}
+	return file_messages_actors_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *List) GetHeader() *Header {
@@ -2067,7 +2180,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_messages_actors_proto_msgTypes[25]
+	mi := &file_messages_actors_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2192,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[25]
+	mi := &file_messages_actors_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2205,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{25}
+	return file_messages_actors_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListReply) GetHeader() *Header {
@@ -2169,7 +2282,7 @@ type ListedFile struct {
 
 func (x *ListedFile) Reset() {
 	*x = ListedFile{}
-	mi := &file_messages_actors_proto_msgTypes[26]
+	mi := &file_messages_actors_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2181,7 +2294,7 @@ func (x *ListedFile) String() string {
 func (*ListedFile) ProtoMessage() {}
 
 func (x *ListedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[26]
+	mi := &file_messages_actors_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2194,7 +2307,7 @@ func (x *ListedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedFile.ProtoReflect.Descriptor instead.
 func (*ListedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{26}
+	return file_messages_actors_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListedFile) GetPath() string {
@@ -2231,7 +2344,7 @@ type ReadLink struct {
 
 func (x *ReadLink) Reset() {
 	*x = ReadLink{}
-	mi := &file_messages_actors_proto_msgTypes[27]
+	mi := &file_messages_actors_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2356,7 @@ func (x *ReadLink) String() string {
 func (*ReadLink) ProtoMessage() {}
 
 func (x *ReadLink) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[27]
+	mi := &file_messages_actors_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2369,7 @@ func (x *ReadLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLink.ProtoReflect.Descriptor instead.
 func (*ReadLink) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{27}
+	return file_messages_actors_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReadLink) GetHeader() *Header {
@@ -2300,7 +2413,7 @@ type ReadLinkReply struct {
 
 func (x *ReadLinkReply) Reset() {
 	*x = ReadLinkReply{}
-	mi := &file_messages_actors_proto_msgTypes[28]
+	mi := &file_messages_actors_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2312,7 +2425,7 @@ func (x *ReadLinkReply) String() string {
 func (*ReadLinkReply) ProtoMessage() {}
 
 func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[28]
+	mi := &file_messages_actors_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +2438,7 @@ func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLinkReply.ProtoReflect.Descriptor instead.
 func (*ReadLinkReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{28}
+	return file_messages_actors_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReadLinkReply) GetHeader() *Header {
@@ -2373,7 +2486,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_messages_actors_proto_msgTypes[29]
+	mi := &file_messages_actors_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2498,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[29]
+	mi := &file_messages_actors_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2511,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{29}
+	return file_messages_actors_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ClusterStatus) GetHeader() *Header {
@@ -2445,7 +2558,7 @@ type ClusterStatusReply struct {
 
 func (x *ClusterStatusReply) Reset() {
 	*x = ClusterStatusReply{}
-	mi := &file_messages_actors_proto_msgTypes[30]
+	mi := &file_messages_actors_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2570,7 @@ func (x *ClusterStatusReply) String() string {
 func (*ClusterStatusReply) ProtoMessage() {}
 
 func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[30]
+	mi := &file_messages_actors_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2583,7 @@ func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusReply.ProtoReflect.Descriptor instead.
 func (*ClusterStatusReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{30}
+	return file_messages_actors_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ClusterStatusReply) GetHeader() *Header {
@@ -2639,7 +2752,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_actors_proto_msgTypes[31]
+	mi := &file_messages_actors_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2764,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[31]
+	mi := &file_messages_actors_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2777,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{31}
+	return file_messages_actors_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -2699,7 +2812,7 @@ type Begin struct {
 
 func (x *Begin) Reset() {
 	*x = Begin{}
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2824,7 @@ func (x *Begin) String() string {
 func (*Begin) ProtoMessage() {}
 
 func (x *Begin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2837,7 @@ func (x *Begin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Begin.ProtoReflect.Descriptor instead.
 func (*Begin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{32}
+	return file_messages_actors_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Begin) GetHeader() *Header {
@@ -2768,7 +2881,7 @@ type BeginItem struct {
 
 func (x *BeginItem) Reset() {
 	*x = BeginItem{}
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +2893,7 @@ func (x *BeginItem) String() string {
 func (*BeginItem) ProtoMessage() {}
 
 func (x *BeginItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +2906,7 @@ func (x *BeginItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginItem.ProtoReflect.Descriptor instead.
 func (*BeginItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{33}
+	return file_messages_actors_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BeginItem) GetItem() uint64 {
@@ -2890,7 +3003,7 @@ type BeginReply struct {
 
 func (x *BeginReply) Reset() {
 	*x = BeginReply{}
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2902,7 +3015,7 @@ func (x *BeginReply) String() string {
 func (*BeginReply) ProtoMessage() {}
 
 func (x *BeginReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2915,7 +3028,7 @@ func (x *BeginReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginReply.ProtoReflect.Descriptor instead.
 func (*BeginReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{34}
+	return file_messages_actors_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BeginReply) GetHeader() *Header {
@@ -2948,7 +3061,7 @@ type BeginGrant struct {
 
 func (x *BeginGrant) Reset() {
 	*x = BeginGrant{}
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2960,7 +3073,7 @@ func (x *BeginGrant) String() string {
 func (*BeginGrant) ProtoMessage() {}
 
 func (x *BeginGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2973,7 +3086,7 @@ func (x *BeginGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginGrant.ProtoReflect.Descriptor instead.
 func (*BeginGrant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{35}
+	return file_messages_actors_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BeginGrant) GetItem() uint64 {
@@ -3043,7 +3156,7 @@ type ReleaseQuota struct {
 
 func (x *ReleaseQuota) Reset() {
 	*x = ReleaseQuota{}
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3168,7 @@ func (x *ReleaseQuota) String() string {
 func (*ReleaseQuota) ProtoMessage() {}
 
 func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3181,7 @@ func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseQuota.ProtoReflect.Descriptor instead.
 func (*ReleaseQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{36}
+	return file_messages_actors_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReleaseQuota) GetSession() uint64 {
@@ -3095,7 +3208,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3220,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3233,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{37}
+	return file_messages_actors_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Commit) GetHeader() *Header {
@@ -3147,7 +3260,7 @@ type CommitReply struct {
 
 func (x *CommitReply) Reset() {
 	*x = CommitReply{}
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3272,7 @@ func (x *CommitReply) String() string {
 func (*CommitReply) ProtoMessage() {}
 
 func (x *CommitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3285,7 @@ func (x *CommitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitReply.ProtoReflect.Descriptor instead.
 func (*CommitReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{38}
+	return file_messages_actors_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CommitReply) GetHeader() *Header {
@@ -3201,7 +3314,7 @@ type CommitOutcome struct {
 
 func (x *CommitOutcome) Reset() {
 	*x = CommitOutcome{}
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3326,7 @@ func (x *CommitOutcome) String() string {
 func (*CommitOutcome) ProtoMessage() {}
 
 func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3339,7 @@ func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOutcome.ProtoReflect.Descriptor instead.
 func (*CommitOutcome) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{39}
+	return file_messages_actors_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CommitOutcome) GetProposal() uint64 {
@@ -3282,7 +3395,7 @@ type MasterReady struct {
 
 func (x *MasterReady) Reset() {
 	*x = MasterReady{}
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3407,7 @@ func (x *MasterReady) String() string {
 func (*MasterReady) ProtoMessage() {}
 
 func (x *MasterReady) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3420,7 @@ func (x *MasterReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterReady.ProtoReflect.Descriptor instead.
 func (*MasterReady) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{40}
+	return file_messages_actors_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MasterReady) GetNode() string {
@@ -3421,7 +3534,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3546,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3559,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{41}
+	return file_messages_actors_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Peer) GetNode() string {
@@ -3496,7 +3609,7 @@ type AppendRecords struct {
 
 func (x *AppendRecords) Reset() {
 	*x = AppendRecords{}
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3508,7 +3621,7 @@ func (x *AppendRecords) String() string {
 func (*AppendRecords) ProtoMessage() {}
 
 func (x *AppendRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3521,7 +3634,7 @@ func (x *AppendRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecords.ProtoReflect.Descriptor instead.
 func (*AppendRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{42}
+	return file_messages_actors_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AppendRecords) GetHeader() *Header {
@@ -3568,7 +3681,7 @@ type AppendItem struct {
 
 func (x *AppendItem) Reset() {
 	*x = AppendItem{}
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3580,7 +3693,7 @@ func (x *AppendItem) String() string {
 func (*AppendItem) ProtoMessage() {}
 
 func (x *AppendItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3593,7 +3706,7 @@ func (x *AppendItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendItem.ProtoReflect.Descriptor instead.
 func (*AppendItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{43}
+	return file_messages_actors_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AppendItem) GetItem() uint64 {
@@ -3663,7 +3776,7 @@ type AppendRecordsReply struct {
 
 func (x *AppendRecordsReply) Reset() {
 	*x = AppendRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3675,7 +3788,7 @@ func (x *AppendRecordsReply) String() string {
 func (*AppendRecordsReply) ProtoMessage() {}
 
 func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3688,7 +3801,7 @@ func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecordsReply.ProtoReflect.Descriptor instead.
 func (*AppendRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{44}
+	return file_messages_actors_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AppendRecordsReply) GetHeader() *Header {
@@ -3726,7 +3839,7 @@ type AppendedItem struct {
 
 func (x *AppendedItem) Reset() {
 	*x = AppendedItem{}
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3851,7 @@ func (x *AppendedItem) String() string {
 func (*AppendedItem) ProtoMessage() {}
 
 func (x *AppendedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3864,7 @@ func (x *AppendedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendedItem.ProtoReflect.Descriptor instead.
 func (*AppendedItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{45}
+	return file_messages_actors_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AppendedItem) GetItem() uint64 {
@@ -3813,7 +3926,7 @@ type ReplicateRecords struct {
 
 func (x *ReplicateRecords) Reset() {
 	*x = ReplicateRecords{}
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3825,7 +3938,7 @@ func (x *ReplicateRecords) String() string {
 func (*ReplicateRecords) ProtoMessage() {}
 
 func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3838,7 +3951,7 @@ func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecords.ProtoReflect.Descriptor instead.
 func (*ReplicateRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{46}
+	return file_messages_actors_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReplicateRecords) GetHeader() *Header {
@@ -3898,7 +4011,7 @@ type ReplicateRecordsReply struct {
 
 func (x *ReplicateRecordsReply) Reset() {
 	*x = ReplicateRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +4023,7 @@ func (x *ReplicateRecordsReply) String() string {
 func (*ReplicateRecordsReply) ProtoMessage() {}
 
 func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +4036,7 @@ func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecordsReply.ProtoReflect.Descriptor instead.
 func (*ReplicateRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{47}
+	return file_messages_actors_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReplicateRecordsReply) GetHeader() *Header {
@@ -3986,7 +4099,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3998,7 +4111,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4011,7 +4124,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{48}
+	return file_messages_actors_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReportVolumes) GetHeader() *Header {
@@ -4050,7 +4163,7 @@ type ReportVolumesReply struct {
 
 func (x *ReportVolumesReply) Reset() {
 	*x = ReportVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4175,7 @@ func (x *ReportVolumesReply) String() string {
 func (*ReportVolumesReply) ProtoMessage() {}
 
 func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4188,7 @@ func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumesReply.ProtoReflect.Descriptor instead.
 func (*ReportVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{49}
+	return file_messages_actors_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReportVolumesReply) GetHeader() *Header {
@@ -4149,7 +4262,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4161,7 +4274,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4174,7 +4287,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{50}
+	return file_messages_actors_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *VolumeReport) GetVolume() uint64 {
@@ -4287,7 +4400,7 @@ type FollowerLag struct {
 
 func (x *FollowerLag) Reset() {
 	*x = FollowerLag{}
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4299,7 +4412,7 @@ func (x *FollowerLag) String() string {
 func (*FollowerLag) ProtoMessage() {}
 
 func (x *FollowerLag) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4312,7 +4425,7 @@ func (x *FollowerLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerLag.ProtoReflect.Descriptor instead.
 func (*FollowerLag) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{51}
+	return file_messages_actors_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *FollowerLag) GetNode() string {
@@ -4376,7 +4489,7 @@ type CapacityReport struct {
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4388,7 +4501,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4401,7 +4514,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{52}
+	return file_messages_actors_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CapacityReport) GetNode() string {
@@ -4561,7 +4674,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4573,7 +4686,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4586,7 +4699,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{53}
+	return file_messages_actors_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -4606,7 +4719,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4618,7 +4731,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4631,7 +4744,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{54}
+	return file_messages_actors_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -4659,7 +4772,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4784,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4797,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+	return file_messages_actors_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -4749,7 +4862,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4761,7 +4874,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4774,7 +4887,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{56}
+	return file_messages_actors_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -4825,7 +4938,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +4950,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +4963,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{57}
+	return file_messages_actors_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -4890,7 +5003,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4902,7 +5015,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4915,7 +5028,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{58}
+	return file_messages_actors_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -4999,7 +5112,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5011,7 +5124,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5024,7 +5137,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{59}
+	return file_messages_actors_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -5121,7 +5234,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5246,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5259,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{60}
+	return file_messages_actors_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -5226,7 +5339,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5238,7 +5351,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5251,7 +5364,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{61}
+	return file_messages_actors_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -5303,7 +5416,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5315,7 +5428,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5328,7 +5441,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{62}
+	return file_messages_actors_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -5387,7 +5500,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5399,7 +5512,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5412,7 +5525,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{63}
+	return file_messages_actors_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -5456,7 +5569,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5468,7 +5581,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5481,7 +5594,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{64}
+	return file_messages_actors_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -5534,7 +5647,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +5659,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5559,7 +5672,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{65}
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -5610,7 +5723,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5622,7 +5735,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5635,7 +5748,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{66}
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -5687,7 +5800,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +5812,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +5825,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -5763,7 +5876,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5775,7 +5888,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5788,7 +5901,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -5830,7 +5943,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5842,7 +5955,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5855,7 +5968,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -5887,7 +6000,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5899,7 +6012,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5912,7 +6025,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -5963,7 +6076,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5975,7 +6088,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5988,7 +6101,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -6040,7 +6153,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6052,7 +6165,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6065,7 +6178,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -6113,7 +6226,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6125,7 +6238,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6138,7 +6251,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -6214,7 +6327,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6226,7 +6339,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6239,7 +6352,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -6264,7 +6377,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6276,7 +6389,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6289,7 +6402,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -6339,7 +6452,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6351,7 +6464,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6364,7 +6477,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -6411,7 +6524,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6423,7 +6536,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6436,7 +6549,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -6508,7 +6621,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6520,7 +6633,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6533,7 +6646,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -6636,7 +6749,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6648,7 +6761,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6661,7 +6774,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -6779,7 +6892,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6791,7 +6904,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6804,7 +6917,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -6826,7 +6939,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6838,7 +6951,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6851,7 +6964,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -6893,7 +7006,7 @@ type AskFounding struct {
 
 func (x *AskFounding) Reset() {
 	*x = AskFounding{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +7018,7 @@ func (x *AskFounding) String() string {
 func (*AskFounding) ProtoMessage() {}
 
 func (x *AskFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +7031,7 @@ func (x *AskFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
 func (*AskFounding) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AskFounding) GetHeader() *Header {
@@ -6950,7 +7063,7 @@ type AskFoundingReply struct {
 
 func (x *AskFoundingReply) Reset() {
 	*x = AskFoundingReply{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6962,7 +7075,7 @@ func (x *AskFoundingReply) String() string {
 func (*AskFoundingReply) ProtoMessage() {}
 
 func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6975,7 +7088,7 @@ func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
 func (*AskFoundingReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AskFoundingReply) GetHeader() *Header {
@@ -7038,7 +7151,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7050,7 +7163,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7063,7 +7176,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -7082,7 +7195,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7094,7 +7207,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7107,7 +7220,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 type Heartbeat struct {
@@ -7130,7 +7243,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7255,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7268,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -7254,7 +7367,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7266,7 +7379,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7279,7 +7392,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -7313,7 +7426,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7325,7 +7438,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7338,7 +7451,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -7373,7 +7486,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7385,7 +7498,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7398,7 +7511,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -7486,7 +7599,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7498,7 +7611,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7511,7 +7624,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Candidate) GetNode() string {
@@ -7568,7 +7681,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7580,7 +7693,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7593,7 +7706,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -7627,7 +7740,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7639,7 +7752,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7652,7 +7765,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -7673,7 +7786,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7685,7 +7798,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7698,7 +7811,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -7727,7 +7840,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7739,7 +7852,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7752,7 +7865,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -7804,7 +7917,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7816,7 +7929,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7829,7 +7942,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -7932,7 +8045,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7944,7 +8057,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7957,7 +8070,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -7984,7 +8097,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7996,7 +8109,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8009,7 +8122,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -8085,7 +8198,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8097,7 +8210,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8110,7 +8223,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -8141,7 +8254,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8153,7 +8266,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8166,7 +8279,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -8222,7 +8335,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8234,7 +8347,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8247,7 +8360,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -8281,7 +8394,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8293,7 +8406,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8306,7 +8419,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -8332,7 +8445,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8344,7 +8457,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8357,7 +8470,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -8377,7 +8490,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8389,7 +8502,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8402,7 +8515,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -8431,7 +8544,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8443,7 +8556,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8456,7 +8569,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -8497,7 +8610,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8509,7 +8622,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8522,7 +8635,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -8601,7 +8714,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8613,7 +8726,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8626,7 +8739,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -8677,7 +8790,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8689,7 +8802,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8702,7 +8815,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -8744,7 +8857,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8756,7 +8869,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8769,7 +8882,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -8797,7 +8910,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8809,7 +8922,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8822,7 +8935,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -8857,7 +8970,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8869,7 +8982,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8882,7 +8995,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -8918,7 +9031,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8930,7 +9043,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8943,7 +9056,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -8985,7 +9098,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8997,7 +9110,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9010,7 +9123,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -9043,7 +9156,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9055,7 +9168,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9068,7 +9181,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -9090,7 +9203,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9102,7 +9215,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9115,7 +9228,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -9164,7 +9277,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9176,7 +9289,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9189,7 +9302,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -9275,7 +9388,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9287,7 +9400,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9300,7 +9413,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -9351,7 +9464,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9363,7 +9476,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9376,7 +9489,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -9481,7 +9594,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9493,7 +9606,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9506,7 +9619,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -9592,7 +9705,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9604,7 +9717,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9617,7 +9730,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -9660,7 +9773,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9672,7 +9785,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9685,7 +9798,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -9729,7 +9842,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9741,7 +9854,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9754,7 +9867,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -9804,7 +9917,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9816,7 +9929,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9829,7 +9942,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -9872,7 +9985,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +9997,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +10010,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -9943,7 +10056,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9955,7 +10068,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9968,7 +10081,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -10032,7 +10145,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10044,7 +10157,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10057,7 +10170,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -10099,7 +10212,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10111,7 +10224,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10124,7 +10237,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -10157,7 +10270,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10169,7 +10282,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10182,7 +10295,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -10206,7 +10319,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10218,7 +10331,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10231,7 +10344,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -10290,7 +10403,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10302,7 +10415,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10315,7 +10428,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -10364,7 +10477,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10376,7 +10489,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10389,7 +10502,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -10416,7 +10529,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10428,7 +10541,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10441,7 +10554,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -10473,7 +10586,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10485,7 +10598,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10498,7 +10611,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -10548,7 +10661,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10560,7 +10673,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10573,7 +10686,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -10620,7 +10733,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10632,7 +10745,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10645,7 +10758,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -10716,7 +10829,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10728,7 +10841,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10741,7 +10854,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -10783,7 +10896,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10795,7 +10908,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10808,7 +10921,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -10846,7 +10959,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10858,7 +10971,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10871,7 +10984,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -10921,7 +11034,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10933,7 +11046,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10946,7 +11059,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -10987,7 +11100,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10999,7 +11112,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11012,7 +11125,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -11042,7 +11155,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11054,7 +11167,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11067,7 +11180,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -11107,7 +11220,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11119,7 +11232,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11132,7 +11245,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -11201,7 +11314,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11213,7 +11326,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11226,7 +11339,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -11255,7 +11368,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11267,7 +11380,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11280,7 +11393,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -11320,7 +11433,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11332,7 +11445,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11345,7 +11458,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -11367,7 +11480,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11379,7 +11492,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11392,7 +11505,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -11433,7 +11546,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11445,7 +11558,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11458,7 +11571,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -11487,7 +11600,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11499,7 +11612,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11512,7 +11625,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -11552,7 +11665,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11564,7 +11677,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11577,7 +11690,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -11598,7 +11711,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11610,7 +11723,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11623,7 +11736,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -11661,7 +11774,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11673,7 +11786,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11686,7 +11799,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -11726,7 +11839,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11738,7 +11851,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11751,7 +11864,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -11769,7 +11882,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11781,7 +11894,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11794,7 +11907,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 type SnapshotTaken struct {
@@ -11810,7 +11923,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11822,7 +11935,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11835,7 +11948,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -11887,7 +12000,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11899,7 +12012,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11912,7 +12025,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -11971,7 +12084,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11983,7 +12096,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11996,7 +12109,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -12138,7 +12251,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12150,7 +12263,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12163,7 +12276,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -12207,7 +12320,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12219,7 +12332,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12232,7 +12345,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -12269,7 +12382,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12281,7 +12394,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12294,7 +12407,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -12337,7 +12450,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12349,7 +12462,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12362,7 +12475,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -12401,7 +12514,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12413,7 +12526,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12426,7 +12539,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -12492,7 +12605,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12504,7 +12617,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12517,7 +12630,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -12559,7 +12672,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12571,7 +12684,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12584,7 +12697,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -12620,7 +12733,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12632,7 +12745,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12645,7 +12758,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -12683,7 +12796,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12695,7 +12808,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12708,7 +12821,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -12756,7 +12869,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12768,7 +12881,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12781,7 +12894,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -12807,7 +12920,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12819,7 +12932,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12832,7 +12945,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -12859,7 +12972,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12871,7 +12984,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12884,7 +12997,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -12964,7 +13077,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12976,7 +13089,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12989,7 +13102,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -13044,7 +13157,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13056,7 +13169,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13069,7 +13182,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -13096,7 +13209,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13108,7 +13221,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13121,7 +13234,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -13149,7 +13262,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13161,7 +13274,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13174,7 +13287,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -13220,7 +13333,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13232,7 +13345,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13245,7 +13358,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -13435,7 +13548,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13447,7 +13560,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13460,7 +13573,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -13506,7 +13619,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13518,7 +13631,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13531,7 +13644,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -13724,7 +13837,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13736,7 +13849,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13749,7 +13862,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -13792,7 +13905,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13804,7 +13917,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13817,7 +13930,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -13863,7 +13976,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13875,7 +13988,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13888,7 +14001,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -13945,7 +14058,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13957,7 +14070,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13970,7 +14083,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -14000,7 +14113,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14012,7 +14125,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14025,7 +14138,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -14080,7 +14193,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14092,7 +14205,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14105,7 +14218,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -14157,7 +14270,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14169,7 +14282,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14182,7 +14295,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -14242,7 +14355,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14254,7 +14367,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14267,7 +14380,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -14335,7 +14448,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14347,7 +14460,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14360,7 +14473,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -14425,7 +14538,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14437,7 +14550,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14450,7 +14563,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -14500,7 +14613,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14512,7 +14625,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14525,7 +14638,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -14560,7 +14673,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14572,7 +14685,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14585,7 +14698,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -14626,7 +14739,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x0esender_address\x18\x02 \x01(\tR\rsenderAddress\x12\x1f\n" +
 	"\vsender_path\x18\x03 \x01(\tR\n" +
 	"senderPath\x120\n" +
-	"\benvelope\x18\x04 \x01(\v2\x14.tiercel.v1.EnvelopeR\benvelope\"\xc4\x01\n" +
+	"\benvelope\x18\x04 \x01(\v2\x14.tiercel.v1.EnvelopeR\benvelope\"\xf4\x01\n" +
 	"\x06Header\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
@@ -14634,7 +14747,15 @@ const file_messages_actors_proto_rawDesc = "" +
 	"epoch_term\x18\x03 \x01(\x04R\tepochTerm\x12\x16\n" +
 	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x1b\n" +
 	"\tbudget_ms\x18\x05 \x01(\x03R\bbudgetMs\x12!\n" +
-	"\fchecked_only\x18\x06 \x01(\bR\vcheckedOnly\"\xd1\x01\n" +
+	"\fchecked_only\x18\x06 \x01(\bR\vcheckedOnly\x12.\n" +
+	"\x06traces\x18\x0f \x01(\v2\x16.tiercel.v1.TraceMarksR\x06traces\"9\n" +
+	"\n" +
+	"TraceMarks\x12+\n" +
+	"\x05marks\x18\x01 \x03(\v2\x15.tiercel.v1.TraceMarkR\x05marks\"S\n" +
+	"\tTraceMark\x12\x19\n" +
+	"\btrace_id\x18\x01 \x01(\fR\atraceId\x12\x17\n" +
+	"\aspan_id\x18\x02 \x01(\fR\x06spanId\x12\x12\n" +
+	"\x04item\x18\x03 \x01(\rR\x04item\"\xd1\x01\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x128\n" +
@@ -15940,534 +16061,538 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 189)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 191)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
 	(*Envelope)(nil),                 // 2: tiercel.v1.Envelope
 	(*BulkFrame)(nil),                // 3: tiercel.v1.BulkFrame
 	(*Header)(nil),                   // 4: tiercel.v1.Header
-	(*Error)(nil),                    // 5: tiercel.v1.Error
-	(*Put)(nil),                      // 6: tiercel.v1.Put
-	(*PutReply)(nil),                 // 7: tiercel.v1.PutReply
-	(*PutBatch)(nil),                 // 8: tiercel.v1.PutBatch
-	(*PutBatchReply)(nil),            // 9: tiercel.v1.PutBatchReply
-	(*OpenUpload)(nil),               // 10: tiercel.v1.OpenUpload
-	(*OpenUploadReply)(nil),          // 11: tiercel.v1.OpenUploadReply
-	(*UploadPart)(nil),               // 12: tiercel.v1.UploadPart
-	(*UploadPartReply)(nil),          // 13: tiercel.v1.UploadPartReply
-	(*FinishUpload)(nil),             // 14: tiercel.v1.FinishUpload
-	(*DropUpload)(nil),               // 15: tiercel.v1.DropUpload
-	(*Delete)(nil),                   // 16: tiercel.v1.Delete
-	(*Move)(nil),                     // 17: tiercel.v1.Move
-	(*Compose)(nil),                  // 18: tiercel.v1.Compose
-	(*EditVersions)(nil),             // 19: tiercel.v1.EditVersions
-	(*EditLink)(nil),                 // 20: tiercel.v1.EditLink
-	(*MutationReply)(nil),            // 21: tiercel.v1.MutationReply
-	(*Stat)(nil),                     // 22: tiercel.v1.Stat
-	(*StatReply)(nil),                // 23: tiercel.v1.StatReply
-	(*ReadManifest)(nil),             // 24: tiercel.v1.ReadManifest
-	(*ReadManifestReply)(nil),        // 25: tiercel.v1.ReadManifestReply
-	(*List)(nil),                     // 26: tiercel.v1.List
-	(*ListReply)(nil),                // 27: tiercel.v1.ListReply
-	(*ListedFile)(nil),               // 28: tiercel.v1.ListedFile
-	(*ReadLink)(nil),                 // 29: tiercel.v1.ReadLink
-	(*ReadLinkReply)(nil),            // 30: tiercel.v1.ReadLinkReply
-	(*ClusterStatus)(nil),            // 31: tiercel.v1.ClusterStatus
-	(*ClusterStatusReply)(nil),       // 32: tiercel.v1.ClusterStatusReply
-	(*TierUse)(nil),                  // 33: tiercel.v1.TierUse
-	(*Begin)(nil),                    // 34: tiercel.v1.Begin
-	(*BeginItem)(nil),                // 35: tiercel.v1.BeginItem
-	(*BeginReply)(nil),               // 36: tiercel.v1.BeginReply
-	(*BeginGrant)(nil),               // 37: tiercel.v1.BeginGrant
-	(*ReleaseQuota)(nil),             // 38: tiercel.v1.ReleaseQuota
-	(*Commit)(nil),                   // 39: tiercel.v1.Commit
-	(*CommitReply)(nil),              // 40: tiercel.v1.CommitReply
-	(*CommitOutcome)(nil),            // 41: tiercel.v1.CommitOutcome
-	(*MasterReady)(nil),              // 42: tiercel.v1.MasterReady
-	(*Peer)(nil),                     // 43: tiercel.v1.Peer
-	(*AppendRecords)(nil),            // 44: tiercel.v1.AppendRecords
-	(*AppendItem)(nil),               // 45: tiercel.v1.AppendItem
-	(*AppendRecordsReply)(nil),       // 46: tiercel.v1.AppendRecordsReply
-	(*AppendedItem)(nil),             // 47: tiercel.v1.AppendedItem
-	(*ReplicateRecords)(nil),         // 48: tiercel.v1.ReplicateRecords
-	(*ReplicateRecordsReply)(nil),    // 49: tiercel.v1.ReplicateRecordsReply
-	(*ReportVolumes)(nil),            // 50: tiercel.v1.ReportVolumes
-	(*ReportVolumesReply)(nil),       // 51: tiercel.v1.ReportVolumesReply
-	(*VolumeReport)(nil),             // 52: tiercel.v1.VolumeReport
-	(*FollowerLag)(nil),              // 53: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),           // 54: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),                // 55: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),              // 56: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),               // 57: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),          // 58: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),              // 59: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),         // 60: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),             // 61: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),        // 62: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),               // 63: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),          // 64: tiercel.v1.ReadVolumeReply
-	(*AskBandwidth)(nil),             // 65: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 66: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 67: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 68: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 69: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 70: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 71: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 72: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 73: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 74: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 75: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 76: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 77: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 78: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 79: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 80: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 81: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 82: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 83: tiercel.v1.IAmHere
-	(*AskFounding)(nil),              // 84: tiercel.v1.AskFounding
-	(*AskFoundingReply)(nil),         // 85: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),          // 86: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 87: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 88: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 89: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 90: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 91: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 92: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 93: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 94: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 95: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 96: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 97: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 98: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 99: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 100: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 101: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 102: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 103: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 104: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 105: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 106: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 107: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 108: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 109: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 110: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 111: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 112: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 113: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 114: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 115: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 116: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 117: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 118: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 119: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 120: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 121: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 122: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 123: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 124: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 125: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 126: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 127: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 128: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 129: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 130: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 131: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 132: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 133: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 134: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 135: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 136: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 137: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 138: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 139: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 140: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 141: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 142: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 143: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 144: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 145: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 146: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 147: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 148: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 149: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 150: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 151: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 152: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 153: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 154: tiercel.v1.TakeSnapshot
-	(*SnapshotTaken)(nil),            // 155: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 156: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 157: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 158: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 159: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 160: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 161: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 162: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 163: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 164: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 165: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 166: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 167: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 168: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 169: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 170: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 171: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 172: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 173: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 174: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 175: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 176: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 177: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 178: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 179: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 180: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil),     // 181: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 182: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 183: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 184: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 185: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 186: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 187: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 188: tiercel.v1.InstallLicenseReply
-	nil,                              // 189: tiercel.v1.Error.DetailsEntry
-	nil,                              // 190: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 191: tiercel.v1.FileAttributes
-	(*CommandResult)(nil),            // 192: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 193: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 194: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 195: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 196: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 197: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 198: tiercel.v1.ChangeVersion
-	(*ChangeLink)(nil),               // 199: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 200: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 201: tiercel.v1.VersioningRow
-	(*LinkRef)(nil),                  // 202: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 203: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 204: tiercel.v1.LinkPage
-	(*ClusterRow)(nil),               // 205: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 206: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 207: tiercel.v1.WorkerRow
-	(*JobRow)(nil),                   // 208: tiercel.v1.JobRow
-	(*Command)(nil),                  // 209: tiercel.v1.Command
-	(*Settings)(nil),                 // 210: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 211: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 212: tiercel.v1.JobKind
-	(JobState)(0),                    // 213: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 214: tiercel.v1.TierRow
+	(*TraceMarks)(nil),               // 5: tiercel.v1.TraceMarks
+	(*TraceMark)(nil),                // 6: tiercel.v1.TraceMark
+	(*Error)(nil),                    // 7: tiercel.v1.Error
+	(*Put)(nil),                      // 8: tiercel.v1.Put
+	(*PutReply)(nil),                 // 9: tiercel.v1.PutReply
+	(*PutBatch)(nil),                 // 10: tiercel.v1.PutBatch
+	(*PutBatchReply)(nil),            // 11: tiercel.v1.PutBatchReply
+	(*OpenUpload)(nil),               // 12: tiercel.v1.OpenUpload
+	(*OpenUploadReply)(nil),          // 13: tiercel.v1.OpenUploadReply
+	(*UploadPart)(nil),               // 14: tiercel.v1.UploadPart
+	(*UploadPartReply)(nil),          // 15: tiercel.v1.UploadPartReply
+	(*FinishUpload)(nil),             // 16: tiercel.v1.FinishUpload
+	(*DropUpload)(nil),               // 17: tiercel.v1.DropUpload
+	(*Delete)(nil),                   // 18: tiercel.v1.Delete
+	(*Move)(nil),                     // 19: tiercel.v1.Move
+	(*Compose)(nil),                  // 20: tiercel.v1.Compose
+	(*EditVersions)(nil),             // 21: tiercel.v1.EditVersions
+	(*EditLink)(nil),                 // 22: tiercel.v1.EditLink
+	(*MutationReply)(nil),            // 23: tiercel.v1.MutationReply
+	(*Stat)(nil),                     // 24: tiercel.v1.Stat
+	(*StatReply)(nil),                // 25: tiercel.v1.StatReply
+	(*ReadManifest)(nil),             // 26: tiercel.v1.ReadManifest
+	(*ReadManifestReply)(nil),        // 27: tiercel.v1.ReadManifestReply
+	(*List)(nil),                     // 28: tiercel.v1.List
+	(*ListReply)(nil),                // 29: tiercel.v1.ListReply
+	(*ListedFile)(nil),               // 30: tiercel.v1.ListedFile
+	(*ReadLink)(nil),                 // 31: tiercel.v1.ReadLink
+	(*ReadLinkReply)(nil),            // 32: tiercel.v1.ReadLinkReply
+	(*ClusterStatus)(nil),            // 33: tiercel.v1.ClusterStatus
+	(*ClusterStatusReply)(nil),       // 34: tiercel.v1.ClusterStatusReply
+	(*TierUse)(nil),                  // 35: tiercel.v1.TierUse
+	(*Begin)(nil),                    // 36: tiercel.v1.Begin
+	(*BeginItem)(nil),                // 37: tiercel.v1.BeginItem
+	(*BeginReply)(nil),               // 38: tiercel.v1.BeginReply
+	(*BeginGrant)(nil),               // 39: tiercel.v1.BeginGrant
+	(*ReleaseQuota)(nil),             // 40: tiercel.v1.ReleaseQuota
+	(*Commit)(nil),                   // 41: tiercel.v1.Commit
+	(*CommitReply)(nil),              // 42: tiercel.v1.CommitReply
+	(*CommitOutcome)(nil),            // 43: tiercel.v1.CommitOutcome
+	(*MasterReady)(nil),              // 44: tiercel.v1.MasterReady
+	(*Peer)(nil),                     // 45: tiercel.v1.Peer
+	(*AppendRecords)(nil),            // 46: tiercel.v1.AppendRecords
+	(*AppendItem)(nil),               // 47: tiercel.v1.AppendItem
+	(*AppendRecordsReply)(nil),       // 48: tiercel.v1.AppendRecordsReply
+	(*AppendedItem)(nil),             // 49: tiercel.v1.AppendedItem
+	(*ReplicateRecords)(nil),         // 50: tiercel.v1.ReplicateRecords
+	(*ReplicateRecordsReply)(nil),    // 51: tiercel.v1.ReplicateRecordsReply
+	(*ReportVolumes)(nil),            // 52: tiercel.v1.ReportVolumes
+	(*ReportVolumesReply)(nil),       // 53: tiercel.v1.ReportVolumesReply
+	(*VolumeReport)(nil),             // 54: tiercel.v1.VolumeReport
+	(*FollowerLag)(nil),              // 55: tiercel.v1.FollowerLag
+	(*CapacityReport)(nil),           // 56: tiercel.v1.CapacityReport
+	(*SlowDisks)(nil),                // 57: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),              // 58: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),               // 59: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),          // 60: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),              // 61: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),         // 62: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),             // 63: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),        // 64: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),               // 65: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),          // 66: tiercel.v1.ReadVolumeReply
+	(*AskBandwidth)(nil),             // 67: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 68: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 69: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 70: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 71: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 72: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 73: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 74: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 75: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 76: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 77: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 78: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 79: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 80: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 81: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 82: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 83: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 84: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 85: tiercel.v1.IAmHere
+	(*AskFounding)(nil),              // 86: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 87: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 88: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 89: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 90: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 91: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 92: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 93: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 94: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 95: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 96: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 97: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 98: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 99: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 100: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 101: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 102: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 103: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 104: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 105: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 106: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 107: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 108: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 109: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 110: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 111: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 112: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 113: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 114: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 115: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 116: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 117: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 118: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 119: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 120: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 121: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 122: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 123: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 124: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 125: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 126: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 127: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 128: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 129: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 130: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 131: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 132: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 133: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 134: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 135: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 136: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 137: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 138: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 139: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 140: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 141: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 142: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 143: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 144: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 145: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 146: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 147: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 148: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 149: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 150: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 151: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 152: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 153: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 154: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 155: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 156: tiercel.v1.TakeSnapshot
+	(*SnapshotTaken)(nil),            // 157: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 158: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 159: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 160: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 161: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 162: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 163: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 164: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 165: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 166: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 167: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 168: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 169: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 170: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 171: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 172: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 173: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 174: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 175: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 176: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 177: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 178: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 179: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 180: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 181: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 182: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil),     // 183: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 184: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 185: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 186: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 187: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 188: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 189: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 190: tiercel.v1.InstallLicenseReply
+	nil,                              // 191: tiercel.v1.Error.DetailsEntry
+	nil,                              // 192: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 193: tiercel.v1.FileAttributes
+	(*CommandResult)(nil),            // 194: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 195: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 196: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 197: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 198: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 199: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 200: tiercel.v1.ChangeVersion
+	(*ChangeLink)(nil),               // 201: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 202: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 203: tiercel.v1.VersioningRow
+	(*LinkRef)(nil),                  // 204: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 205: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 206: tiercel.v1.LinkPage
+	(*ClusterRow)(nil),               // 207: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 208: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 209: tiercel.v1.WorkerRow
+	(*JobRow)(nil),                   // 210: tiercel.v1.JobRow
+	(*Command)(nil),                  // 211: tiercel.v1.Command
+	(*Settings)(nil),                 // 212: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 213: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 214: tiercel.v1.JobKind
+	(JobState)(0),                    // 215: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 216: tiercel.v1.TierRow
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
-	189, // 1: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
-	4,   // 2: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	191, // 3: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	4,   // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
-	5,   // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	192, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	193, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	194, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
-	6,   // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	4,   // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	5,   // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
-	7,   // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	4,   // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	191, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,   // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	5,   // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	4,   // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	4,   // 19: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	5,   // 20: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	4,   // 21: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	191, // 22: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,   // 23: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	4,   // 24: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	195, // 25: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	4,   // 26: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	4,   // 27: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	196, // 28: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	4,   // 29: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	197, // 30: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	198, // 31: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	4,   // 32: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	199, // 33: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	4,   // 34: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	5,   // 35: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	192, // 36: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	4,   // 37: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	4,   // 38: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	5,   // 39: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	193, // 40: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	194, // 41: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 42: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	4,   // 43: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	5,   // 44: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	200, // 45: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	194, // 46: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 47: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	1,   // 48: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	4,   // 49: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	5,   // 50: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	28,  // 51: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	201, // 52: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	193, // 53: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	4,   // 54: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	202, // 55: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	203, // 56: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	4,   // 57: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	5,   // 58: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	204, // 59: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	194, // 60: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 61: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	4,   // 62: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	5,   // 63: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	205, // 64: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	206, // 65: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	194, // 66: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	207, // 67: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	54,  // 68: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	208, // 69: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	33,  // 70: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	185, // 71: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	4,   // 72: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
-	35,  // 73: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	4,   // 74: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	37,  // 75: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	5,   // 76: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	4,   // 77: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	209, // 78: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	4,   // 79: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	41,  // 80: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	192, // 81: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	205, // 82: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	54,  // 83: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
-	43,  // 84: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	4,   // 85: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
-	45,  // 86: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 87: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	47,  // 88: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	5,   // 89: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	200, // 90: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	4,   // 91: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
-	45,  // 92: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 93: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
-	5,   // 94: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	4,   // 95: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 96: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	52,  // 97: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	54,  // 98: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	5,   // 99: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	53,  // 100: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 101: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 102: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 103: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 104: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 105: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 106: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 107: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 108: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 109: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 110: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 111: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	5,   // 112: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 113: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 114: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	5,   // 115: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 116: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 117: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	5,   // 118: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 119: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 120: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	5,   // 121: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 122: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 123: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	5,   // 124: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	210, // 125: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 126: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	200, // 127: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 128: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	5,   // 129: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 130: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	207, // 131: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 132: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	5,   // 133: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	43,  // 134: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 135: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 136: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 137: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 138: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	211, // 139: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 140: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	54,  // 141: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	207, // 142: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	90,  // 143: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	90,  // 144: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 145: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	5,   // 146: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	92,  // 147: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	43,  // 148: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	190, // 149: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	92,  // 150: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 151: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 152: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	5,   // 153: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	97,  // 154: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	207, // 155: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	54,  // 156: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	194, // 157: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 158: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 159: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	5,   // 160: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	92,  // 161: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 162: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 163: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	5,   // 164: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 165: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 166: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	5,   // 167: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 168: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 169: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	5,   // 170: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 171: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 172: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	5,   // 173: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	113, // 174: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	108, // 175: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 176: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 177: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 178: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	212, // 179: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 180: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	5,   // 181: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	113, // 182: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	208, // 183: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	108, // 184: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 185: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	213, // 186: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 187: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 188: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	5,   // 189: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	117, // 190: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	53,  // 191: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 192: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 193: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	5,   // 194: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	120, // 195: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	194, // 196: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 197: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	214, // 198: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 199: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	210, // 200: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 201: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	5,   // 202: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	205, // 203: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 204: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 205: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	5,   // 206: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	126, // 207: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	4,   // 208: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	4,   // 209: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	5,   // 210: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	126, // 211: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 212: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 213: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	5,   // 214: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	131, // 215: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 216: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 217: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 218: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	135, // 219: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 220: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	5,   // 221: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	137, // 222: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	138, // 223: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 224: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 225: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	5,   // 226: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	141, // 227: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	206, // 228: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 229: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 230: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	5,   // 231: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	131, // 232: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 233: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	209, // 234: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 235: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	5,   // 236: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 237: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 238: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	5,   // 239: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	149, // 240: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	41,  // 241: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	209, // 242: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	5,   // 243: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	43,  // 244: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 245: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 246: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	5,   // 247: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	5,   // 248: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	5,   // 249: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 250: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 251: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	5,   // 252: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 253: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 254: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	170, // 255: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 256: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 257: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	5,   // 258: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 259: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	174, // 260: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	22,  // 261: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	24,  // 262: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	26,  // 263: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	31,  // 264: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	177, // 265: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	180, // 266: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	134, // 267: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	139, // 268: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	142, // 269: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	182, // 270: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	29,  // 271: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 272: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	176, // 273: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	23,  // 274: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	25,  // 275: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	27,  // 276: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	32,  // 277: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	178, // 278: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	181, // 279: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	136, // 280: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	140, // 281: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	143, // 282: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	183, // 283: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	30,  // 284: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 285: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 286: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	5,   // 287: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	179, // 288: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	200, // 289: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 290: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 291: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	5,   // 292: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	194, // 293: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 294: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 295: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	5,   // 296: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	184, // 297: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 298: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	211, // 299: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	186, // 300: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	4,   // 301: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 302: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	5,   // 303: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	304, // [304:304] is the sub-list for method output_type
-	304, // [304:304] is the sub-list for method input_type
-	304, // [304:304] is the sub-list for extension type_name
-	304, // [304:304] is the sub-list for extension extendee
-	0,   // [0:304] is the sub-list for field type_name
+	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
+	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
+	191, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
+	193, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 6: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
+	7,   // 7: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
+	194, // 8: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	195, // 9: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	196, // 10: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 11: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	8,   // 12: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
+	4,   // 13: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	7,   // 14: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	9,   // 15: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
+	4,   // 16: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	193, // 17: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 18: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	7,   // 19: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	4,   // 20: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	4,   // 21: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	7,   // 22: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	4,   // 23: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	193, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 25: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	4,   // 26: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	197, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	4,   // 28: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	4,   // 29: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	198, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	4,   // 31: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	199, // 32: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	200, // 33: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	4,   // 34: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	201, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	4,   // 36: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	7,   // 37: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	194, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	4,   // 39: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	4,   // 40: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	7,   // 41: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	195, // 42: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	196, // 43: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 44: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	4,   // 45: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	7,   // 46: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	202, // 47: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	196, // 48: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 49: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 50: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	4,   // 51: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	7,   // 52: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	30,  // 53: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	203, // 54: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	195, // 55: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	4,   // 56: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	204, // 57: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	205, // 58: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	4,   // 59: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	7,   // 60: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	206, // 61: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	196, // 62: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 63: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	4,   // 64: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	7,   // 65: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	207, // 66: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	208, // 67: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	196, // 68: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	209, // 69: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	56,  // 70: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	210, // 71: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	35,  // 72: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	187, // 73: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	4,   // 74: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	37,  // 75: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
+	4,   // 76: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	39,  // 77: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	7,   // 78: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	4,   // 79: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	211, // 80: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	4,   // 81: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	43,  // 82: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	194, // 83: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	207, // 84: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	56,  // 85: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	45,  // 86: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
+	4,   // 87: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	47,  // 88: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 89: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	49,  // 90: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	7,   // 91: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	202, // 92: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	4,   // 93: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
+	47,  // 94: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 95: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
+	7,   // 96: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
+	4,   // 97: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 98: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	54,  // 99: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	56,  // 100: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	7,   // 101: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	55,  // 102: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 103: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 104: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 105: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 106: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 107: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 108: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 109: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 110: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 111: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 112: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 113: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 114: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 115: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 116: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 117: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 118: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 119: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 120: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 121: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 122: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 123: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 124: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 125: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 126: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	212, // 127: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 128: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	202, // 129: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 130: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 131: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 132: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	209, // 133: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 134: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 135: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	45,  // 136: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 137: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 138: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 139: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 140: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	213, // 141: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 142: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	56,  // 143: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	209, // 144: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	92,  // 145: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	92,  // 146: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 147: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 148: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	94,  // 149: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	45,  // 150: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	192, // 151: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	94,  // 152: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 153: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 154: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 155: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	99,  // 156: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	209, // 157: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	56,  // 158: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	196, // 159: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 160: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 161: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 162: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	94,  // 163: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 164: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 165: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 166: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 167: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 168: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 169: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 170: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 171: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 172: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 173: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 174: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 175: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	115, // 176: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	110, // 177: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 178: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 179: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 180: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	214, // 181: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 182: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 183: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	115, // 184: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	210, // 185: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	110, // 186: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 187: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	215, // 188: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 189: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 190: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 191: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	119, // 192: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	55,  // 193: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 194: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 195: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 196: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	122, // 197: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	196, // 198: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 199: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	216, // 200: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 201: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	212, // 202: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 203: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 204: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	207, // 205: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 206: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 207: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 208: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	128, // 209: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	4,   // 210: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	4,   // 211: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 212: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	128, // 213: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 214: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 215: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 216: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	133, // 217: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 218: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 219: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 220: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	137, // 221: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 222: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 223: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	139, // 224: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	140, // 225: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 226: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 227: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 228: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	143, // 229: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	208, // 230: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 231: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 232: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 233: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	133, // 234: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 235: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	211, // 236: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 237: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 238: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 239: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 240: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 241: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	151, // 242: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	43,  // 243: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	211, // 244: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 245: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	45,  // 246: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 247: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 248: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 249: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 250: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 251: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 252: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 253: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 254: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 255: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 256: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	172, // 257: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 258: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 259: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 260: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 261: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	176, // 262: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 263: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 264: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 265: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 266: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	179, // 267: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	182, // 268: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	136, // 269: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	141, // 270: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	144, // 271: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	184, // 272: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 273: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 274: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	178, // 275: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 276: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 277: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 278: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 279: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	180, // 280: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	183, // 281: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	138, // 282: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	142, // 283: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	145, // 284: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	185, // 285: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 286: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 287: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 288: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 289: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	181, // 290: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	202, // 291: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 292: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 293: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 294: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	196, // 295: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 296: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 297: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 298: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	186, // 299: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 300: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	213, // 301: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	188, // 302: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	4,   // 303: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 304: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 305: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	306, // [306:306] is the sub-list for method output_type
+	306, // [306:306] is the sub-list for method input_type
+	306, // [306:306] is the sub-list for extension type_name
+	306, // [306:306] is the sub-list for extension extendee
+	0,   // [0:306] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -16479,11 +16604,11 @@ func file_messages_actors_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_commands_proto_init()
-	file_messages_actors_proto_msgTypes[17].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[19].OneofWrappers = []any{
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 	}
-	file_messages_actors_proto_msgTypes[172].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[174].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -16496,7 +16621,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[174].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[176].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -16515,7 +16640,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   189,
+			NumMessages:   191,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -25,6 +25,9 @@ type bodyCredit struct {
 // Crowded reports whether a body has been waiting for memory for more than a few seconds.
 func (c *Client) Crowded() bool { return c.credit.starved.Load() > 0 }
 
+// BodyMemory returns the bytes that bodies hold, and those that they may hold.
+func (c *Client) BodyMemory() (held, limit int64) { return c.credit.Use() }
+
 func newCredit(bytes int64) *bodyCredit {
 	const least = 4 * model.MaxExtentBytes
 	return &bodyCredit{Credit: credit.New(max(bytes, least), least), patience: 5 * time.Second}

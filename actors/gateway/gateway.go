@@ -56,6 +56,8 @@ type Gateway struct {
 	cfg   Config
 	tiers *tier.Table
 
+	metered model.Epoch // of the newest master that the metrics have counted
+
 	master   *messages.MasterReady // latest announcement; nil before the first
 	reason   string                // why this node cannot serve; empty: it can
 	session  uint64

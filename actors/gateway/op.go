@@ -131,7 +131,10 @@ func (g *Gateway) atHead(o *op) bool {
 	return true
 }
 
-func (g *Gateway) to(ctx *runtime.Context, o *op, s state) { o.state, o.since = s, ctx.Now() }
+func (g *Gateway) to(ctx *runtime.Context, o *op, s state) {
+	meterStep(ctx, o, s)
+	o.state, o.since = s, ctx.Now()
+}
 
 // finish replies to the requester, at most once, and commits the writes that are next in o's lanes.
 func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
@@ -182,6 +185,7 @@ func (g *Gateway) inOrder() []*op {
 // onSweep fails expired requests and retries steps that got no reply.
 func (g *Gateway) onSweep(ctx *runtime.Context) {
 	ctx.After(sweepEvery, sweepDue{})
+	g.meter(ctx)
 	now := ctx.Now()
 	if g.master != nil && g.master.Ready && g.session == 0 {
 		g.openSession(ctx)

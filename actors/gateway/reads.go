@@ -34,6 +34,7 @@ const uncheckedAfter = time.Second
 
 type read struct {
 	from     *actor.PID
+	request  uint64
 	item     *messages.LookupItem
 	checked  bool // a write depends on it, so a quorum must confirm it
 	deadline time.Time
@@ -67,6 +68,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	case *messages.FindAffected:
 		h, r.item.Kind = m.Header, &messages.LookupItem_FindAffected{FindAffected: m}
 	}
+	r.request = h.GetRequest()
 	patience := g.budget(h)
 	if r.item.GetStatus() != nil {
 		patience = min(patience, questionPatience)
@@ -137,6 +139,7 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 	b := &readBatch{id: g.nextID, items: g.reads.waiting[:n:n], since: ctx.Now(), master: model.NodeID(g.master.Node)}
 	g.reads.waiting = slices.Clone(g.reads.waiting[n:])
 	g.reads.batch = b
+	b.trace(ctx)
 	ctx.Request(g.onMasterNode(ctx, g.cfg.LogPath), &messages.ReadIndex{Header: &messages.Header{Request: b.id}})
 }
 
@@ -185,6 +188,7 @@ func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID,
 	}
 	b.since = ctx.Now()
 	g.reads.lookups[b.id] = b
+	b.trace(ctx)
 	ctx.Request(catalog, ask)
 }
 

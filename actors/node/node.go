@@ -42,6 +42,7 @@ func New(cfg Config) *Node { return &Node{cfg: cfg} }
 func (n *Node) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
+		ctx.Meters().MasterTerm.Store(0) // a restart has ended the master tree
 		ctx.Spawn(n.cfg.Member.Name, n.cfg.Member.Producer)
 	case *messages.Admitted:
 		n.onAdmitted(ctx)
@@ -74,6 +75,7 @@ func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged)
 	if m.Leading && m.OwnTermApplied {
 		n.wanted = m.Term
 	}
+	ctx.Meters().MasterTerm.Store(n.wanted)
 	if m.Leader == "" || m.Leader == string(ctx.Runtime().Node()) && !m.Leading {
 		ctx.Send(ctx.Runtime().Local(n.cfg.MemberPath), &messages.MasterReady{
 			EpochTerm: m.Term, Reason: "a master is being elected",

@@ -187,6 +187,8 @@ func (l *Log) onTick(ctx *runtime.Context) {
 	if l.node == nil {
 		return
 	}
+	ctx.Meters().CommitIndex.Set(float64(l.committed))
+	ctx.Meters().AppliedIndex.Set(float64(l.applied))
 	l.sendHello(ctx)
 	l.watchSilence(ctx)
 	l.watchSnapshots(ctx)

@@ -102,13 +102,17 @@ func (l *Log) persist(ctx *runtime.Context) {
 	identity, update := l.cfg.Identity, l.cfg.UpdateNode
 	fs, newest := ctx.Runtime().FS(), l.storage.newest.GetIndex()
 	l.diskBusy = true
+	clock, meters := ctx.Runtime(), ctx.Meters()
 	ctx.Offload(func() any {
 		if received.GetIndex() > w.Last() || received.GetIndex() > 0 && !holds(w, received) {
 			if err := w.Reset(received.GetIndex(), received.GetTerm()); err != nil {
 				return &persisted{err: err}
 			}
 		}
+		began := clock.Now()
 		err := w.Append(state, entries, true)
+		meters.LogSync.Observe(clock.Now().Sub(began).Seconds())
+		meters.LogBatch.Observe(float64(len(entries)))
 		if err == nil && w.Last() > 0 && !identity().HeldLog {
 			// This must be durable before anything is confirmed to other members.
 			err = noteHeldLog(update)

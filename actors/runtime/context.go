@@ -28,6 +28,7 @@ func (c *Context) Sender() *actor.PID { return c.inner.Sender() }
 // afterwards. Delivery is at most once, in order per pair of actors.
 func (c *Context) Send(to *actor.PID, msg proto.Message) {
 	if to != nil {
+		c.trace(to, msg, false)
 		c.inner.Send(to, msg)
 	}
 }
@@ -36,6 +37,7 @@ func (c *Context) Send(to *actor.PID, msg proto.Message) {
 // ordinary message, or never, so a pending request needs a timer.
 func (c *Context) Request(to *actor.PID, msg proto.Message) {
 	if to != nil {
+		c.trace(to, msg, true)
 		c.inner.Request(to, msg)
 	}
 }
@@ -55,6 +57,7 @@ func (c *Context) RequestBulk(to *actor.PID, msg proto.Message) { c.bulk(to, c.S
 func (c *Context) ReplyBulk(msg proto.Message) { c.SendBulk(c.inner.Sender(), msg) }
 
 func (c *Context) bulk(to, sender *actor.PID, msg proto.Message) {
+	c.trace(to, msg, sender != nil)
 	switch {
 	case to == nil:
 	case to.Address == c.Self().Address && sender != nil:

@@ -32,6 +32,9 @@ type Host interface {
 	// later incarnation has been seen.
 	Admit(origin model.NodeID, incarnation uint64) bool
 	Counters() *Counters
+	Meters() *Meters
+	// Tracer returns nil while tracing is off.
+	Tracer() Tracer
 }
 
 // WorkPanic is a panic in the function given to Offload, with its stack.

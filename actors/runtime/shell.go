@@ -14,6 +14,7 @@ import (
 // the pointer identifies the incarnation and exposes stale timers and results.
 type Shell struct {
 	host     Host
+	tracer   Tracer // nil: off
 	producer Producer
 	actor    Actor
 	ctx      Context
@@ -25,7 +26,7 @@ type Shell struct {
 // props are protoactor's instructions to make and restart an actor.
 func props(host Host, p Producer, more ...actor.PropsOption) *actor.Props {
 	made := actor.PropsFromProducer(func() actor.Actor {
-		return &Shell{host: host, producer: p, children: make(map[string]*supervised)}
+		return &Shell{host: host, tracer: host.Tracer(), producer: p, children: make(map[string]*supervised)}
 	}, host.PropsOptions()...)
 	return made.Configure(more...)
 }
@@ -77,6 +78,9 @@ func lastWords(msg any) bool {
 
 // deliver hands msg to the actor. There is none when the producer panicked.
 func (s *Shell) deliver(msg any) {
+	if s.tracer != nil {
+		s.tracer.Receiving(s.ctx.Self(), s.ctx.Sender(), msg)
+	}
 	if s.actor != nil {
 		s.actor.Receive(&s.ctx, msg)
 	}

@@ -259,6 +259,7 @@ func (v *Volume) write(ctx *runtime.Context) {
 func (v *Volume) onReplicated(ctx *runtime.Context, m *replicated) {
 	v.busy = false
 	if m.err == nil {
+		ctx.Meters().VolumeSync.Observe(ctx.Now().Sub(m.began).Seconds())
 		v.shared.syncs.add(ctx.Now().Sub(m.began), int(m.end-m.taken[0].batch.Offset))
 	}
 	v.meter(ctx, m.began)

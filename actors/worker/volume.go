@@ -183,6 +183,8 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	b := &batch{items: v.pending[:n:n], since: ctx.Now()}
 	v.pending = append([]pendingAppend(nil), v.pending[n:]...)
 	v.pendingBytes -= bytes
+	ctx.Meters().VolumeBatch.Observe(float64(n))
+	ctx.Meters().VolumeBatchBytes.Observe(float64(bytes))
 	v.toDisk(ctx)
 	v.flight = append(v.flight, b)
 	v.replicate(ctx, b, bytes)
@@ -200,6 +202,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.busy = false
 	if m.err == nil && v.tier.Synced() {
+		ctx.Meters().VolumeSync.Observe(ctx.Now().Sub(m.began).Seconds())
 		v.shared.syncs.add(ctx.Now().Sub(m.began), int(volume.RecordsBytes(recordsOf(m.batch.items))))
 	}
 	v.meter(ctx, m.began)

@@ -2,6 +2,7 @@ package credit
 
 import (
 	"context"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -41,13 +42,16 @@ const reserveShare = 16
 // Credit bounds the memory that requests hold. Make one with New.
 type Credit struct {
 	parts [Shared + 1]*semaphore.Weighted
+	limit int64
+	held  atomic.Int64
 }
 
 // New divides bytes into the parts. The shared part gets at least leastShared, even if the total then exceeds bytes.
 func New(bytes, leastShared int64) *Credit {
 	reserve := bytes / reserveShare
-	return &Credit{[...]*semaphore.Weighted{
-		Whole: semaphore.NewWeighted(reserve), Small: semaphore.NewWeighted(reserve), Shared: semaphore.NewWeighted(max(bytes-2*reserve, leastShared)),
+	shared := max(bytes-2*reserve, leastShared)
+	return &Credit{limit: shared + 2*reserve, parts: [...]*semaphore.Weighted{
+		Whole: semaphore.NewWeighted(reserve), Small: semaphore.NewWeighted(reserve), Shared: semaphore.NewWeighted(shared),
 	}}
 }
 
@@ -55,6 +59,7 @@ func New(bytes, leastShared int64) *Credit {
 func (c *Credit) Try(p Part, bytes int64) (from Part, ok bool) {
 	for _, from := range [...]Part{Shared, p} {
 		if c.parts[from].TryAcquire(bytes) {
+			c.held.Add(bytes)
 			return from, true
 		}
 	}
@@ -63,8 +68,18 @@ func (c *Credit) Try(p Part, bytes int64) (from Part, ok bool) {
 
 // Wait takes bytes of the part p as soon as they are free. It returns an error if ctx ends before.
 func (c *Credit) Wait(ctx context.Context, p Part, bytes int64) error {
-	return c.parts[p].Acquire(ctx, bytes)
+	err := c.parts[p].Acquire(ctx, bytes)
+	if err == nil {
+		c.held.Add(bytes)
+	}
+	return err
 }
 
 // Release gives bytes back to the part that they are from.
-func (c *Credit) Release(from Part, bytes int64) { c.parts[from].Release(bytes) }
+func (c *Credit) Release(from Part, bytes int64) {
+	c.held.Add(-bytes)
+	c.parts[from].Release(bytes)
+}
+
+// Use returns the bytes that are taken, and those that may be.
+func (c *Credit) Use() (held, limit int64) { return c.held.Load(), c.limit }

@@ -23,6 +23,10 @@ var exceptions = []exception{
 		"it talks to etcd, Consul and Kubernetes by their own clients, and tells actors what it found in a message",
 	},
 	{
+		"actors/runtime/spans", []string{"clock", "lock"},
+		"it measures the messages of all actors of a live node, and never runs in a simulation",
+	},
+	{
 		"actors/runtime/sim", []string{"random", "lock"},
 		"the other side of the seam: it replaces the process's random source and guards what protoactor reads from outside",
 	},

@@ -50,7 +50,7 @@ var layers = []layer{
 	},
 	{dir: "store", may: belowStore, tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless},
 	{
-		dir: "actors/runtime", may: []string{"cluster/model", "messages", "store", "actors/runtime"},
+		dir: "actors/runtime", may: []string{"cluster/model", "messages", "store", "actors/runtime", "internal/traces"},
 		outside: anyModule,
 	},
 	{dir: "actors/simtest", may: allActors, outside: anyModule},
@@ -67,9 +67,9 @@ var layers = []layer{
 	{dir: "actors", may: allActors, outside: anyModule},
 	{dir: "httpapi/api"}, // clients of any kind import it
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
-	{dir: "httpapi", may: []string{"messages", "cluster/model", "cluster/settings", "httpapi/api", "internal/credit"}, outside: anyModule, never: frameless},
+	{dir: "httpapi", may: []string{"messages", "cluster/model", "cluster/settings", "httpapi/api", "internal/credit", "internal/metrics", "internal/traces"}, outside: anyModule, never: frameless},
 	{
-		dir: "cmd", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency", "cmd"},
+		dir: "cmd", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency", "internal/metrics", "internal/traces", "cmd"},
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
 	{dir: "bench/master", may: allActors, outside: anyModule}, // it runs the master's actors in simulation

@@ -48,11 +48,15 @@ func (v *Store) ReadBody(id model.VolumeID, offset, recordBytes uint64, headerCR
 		err = vol.readError(offset, recordBytes, err)
 		if model.CodeOf(err) == model.CodeCorrupt {
 			v.suspect(id)
+			v.damagedReads.Add(1)
 		}
 		return dst, err
 	}
 	return out, nil
 }
+
+// DamagedReads returns how often ReadBody has met damage.
+func (v *Store) DamagedReads() uint64 { return v.damagedReads.Load() }
 
 // CheckRecord verifies a whole record, as fsck does for every extent, and
 // returns it without its body.

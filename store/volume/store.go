@@ -45,6 +45,8 @@ type Store struct {
 	replacements uint64        // begun in this life
 	lookedAt     atomic.Uint64 // the last copy that MissingFiles looked at
 
+	damagedReads atomic.Uint64
+
 	suspectMu sync.Mutex
 	suspects  map[model.VolumeID]bool // a read of them did not match
 }

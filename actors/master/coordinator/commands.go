@@ -126,6 +126,7 @@ func (c *Coordinator) onDropped(ctx *runtime.Context, m *messages.ProposeReply) 
 func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitOutcome) {
 	var replies []*messages.CommitReply
 	var askers []*actor.PID
+	now := ctx.Now()
 	for _, o := range outcomes {
 		c.newest = max(c.newest, o.Index)
 		p, ok := c.proposals[o.Proposal]
@@ -138,6 +139,9 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 			continue
 		}
 		delete(c.proposals, o.Proposal)
+		if !o.Dropped {
+			ctx.Meters().Commit.Observe(now.Sub(p.since).Seconds())
+		}
 		if p.then != nil {
 			p.then(ctx, o)
 			continue

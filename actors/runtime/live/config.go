@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
+
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/store/vfs"
@@ -62,6 +65,11 @@ type Config struct {
 	// Insecure allows plain TCP on an address that is not loopback, where every
 	// host that can connect is trusted like a node of the cluster.
 	Insecure bool
+
+	// Metrics gets the metrics that actors record. It may be nil.
+	Metrics prometheus.Registerer
+	// Tracer gets a span for each message of a sampled request; nil: tracing is off.
+	Tracer trace.Tracer
 
 	// StopTimeout bounds Stop; 0: DefaultStopTimeout.
 	StopTimeout time.Duration

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
+	"tiercel/actors/runtime/spans"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -90,6 +91,9 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 	}
 	id := e.last.Add(1)
 	header.Request = id
+	if e.node.tracer != nil {
+		spans.Mark(ctx, header)
+	}
 	q := e.idle.Get().(*question)
 	shard := &e.shards[id%edgeShards]
 	shard.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 
 	"tiercel/actors/runtime"
+	"tiercel/actors/runtime/spans"
 	"tiercel/cluster/model"
 	"tiercel/store/vfs"
 )
@@ -25,6 +26,9 @@ type Node struct {
 	system   *actor.ActorSystem
 	root     *runtime.Root
 	counters runtime.Counters
+	meters   *runtime.Meters
+	tracer   runtime.Tracer // nil: off
+	term     atomic.Uint64  // in which this node is the master
 	edge     *Edge
 	offloads *offloads
 	dispatch dispatcher
@@ -57,6 +61,10 @@ func New(config Config) (*Node, error) {
 		log:        config.Log.With(slog.String("node", string(config.Node))),
 		offloads:   newOffloads(),
 		queueLimit: maxQueuedBytes,
+	}
+	n.meters = runtime.NewMeters(config.Metrics, &n.term)
+	if config.Tracer != nil {
+		n.tracer = spans.New(config.Tracer)
 	}
 	n.peers.Store(&map[model.NodeID]runtime.Place{})
 	n.system = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(runtime.Demoted(n.log.Handler())) }))
@@ -171,6 +179,15 @@ func (n *Node) Rand() uint64 { return rand.Uint64() }
 
 // Counters implements runtime.Host.
 func (n *Node) Counters() *runtime.Counters { return &n.counters }
+
+// Meters implements runtime.Host.
+func (n *Node) Meters() *runtime.Meters { return n.meters }
+
+// Tracer implements runtime.Host.
+func (n *Node) Tracer() runtime.Tracer { return n.tracer }
+
+// MasterTerm returns the term in which this node is the master, or 0.
+func (n *Node) MasterTerm() uint64 { return n.term.Load() }
 
 // PropsOptions implements runtime.Host.
 func (n *Node) PropsOptions() []actor.PropsOption {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -123,6 +124,15 @@ func (p *process) Rand() uint64 { return p.world.random.Uint64() }
 
 // Counters implements runtime.Host.
 func (p *process) Counters() *runtime.Counters { return &p.counters }
+
+// unread are the metrics of all simulated nodes. Nothing reads them.
+var unread = runtime.NewMeters(nil, new(atomic.Uint64))
+
+// Meters implements runtime.Host.
+func (p *process) Meters() *runtime.Meters { return unread }
+
+// Tracer implements runtime.Host.
+func (p *process) Tracer() runtime.Tracer { return nil }
 
 // PropsOptions implements runtime.Host.
 func (p *process) PropsOptions() []actor.PropsOption { return p.options }

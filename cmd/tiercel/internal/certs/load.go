@@ -33,6 +33,8 @@ func (f Files) Paths() []string {
 type loaded struct {
 	cert  tls.Certificate
 	roots *x509.CertPool // nil without CA
+	// authorityEnd is when the authorities stop vouching for cert; zero without CA.
+	authorityEnd time.Time
 }
 
 // Live holds the last valid certificates. It is safe for concurrent use.
@@ -146,15 +148,42 @@ func (l *loaded) check(files Files, now time.Time) (problems []error) {
 		}
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if _, err := leaf.Verify(x509.VerifyOptions{Roots: l.roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
+		chains, err := leaf.Verify(x509.VerifyOptions{Roots: l.roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
+		if err != nil {
 			problems = append(problems, fmt.Errorf("tls-cert %s: other nodes would refuse it as a certificate of tls-ca %s: %w", files.Cert, files.CA, err))
 			break
 		}
+		l.authorityEnd = authorityEnd(chains)
 	}
 	if err := checkMark(leaf); err != nil {
 		problems = append(problems, fmt.Errorf("tls-cert %s: %w", files.Cert, err))
 	}
 	return problems
+}
+
+// authorityEnd returns the time from which each of the chains has an expired authority.
+func authorityEnd(chains [][]*x509.Certificate) (last time.Time) {
+	for _, chain := range chains {
+		authorities := chain[min(1, len(chain)-1):] // a self-signed certificate is its own authority
+		first := slices.MinFunc(authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(last) {
+			last = first.NotAfter
+		}
+	}
+	return last
+}
+
+// Expiries returns when the certificates in force expire: "node", and with a CA "authority". l may be nil.
+func (l *Live) Expiries() map[string]time.Time {
+	if l == nil {
+		return nil
+	}
+	now := l.current.Load()
+	ends := map[string]time.Time{"node": now.cert.Leaf.NotAfter}
+	if now.roots != nil {
+		ends["authority"] = now.authorityEnd
+	}
+	return ends
 }
 
 // checkMark refuses a certificate that is not a node's.

@@ -58,7 +58,8 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 	flags := map[string]string{
 		"data-dir": "/d", "http": "127.0.0.1:1", "rpc": "127.0.0.1:2", "advertise": "a:3", "join": "b:4", "capacity": "1GiB",
 		"discovery": "etcd", "discovery-address": "e:5", "discovery-name": "n", "found": "true", "failover": "false", "disk-type": "ssd",
-		"shutdown-delay":     "1s",
+		"shutdown-delay": "1s",
+		"trace-endpoint": "http://otel:4318", "trace-sample": "1",
 		"heartbeat-interval": "1s", "master-heartbeat-interval": "1s", "log-level": "warn", "log-format": "json", "pprof": "127.0.0.1:6", "insecure": "true",
 	}
 	var before, after Server

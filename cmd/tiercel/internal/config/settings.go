@@ -37,6 +37,7 @@ type Server struct {
 	LogFormat string // text, json
 	Pprof     string // host:port on loopback; empty: off
 	Insecure  bool   // listen beyond loopback without authentication and TLS
+	Traces    Traces
 	Access
 }
 
@@ -144,6 +145,10 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseOneOf(&s.LogFormat, v, "text", "json") }},
 	{name: "pprof", usage: "`HOST:PORT` on loopback for profiles under /debug/pprof/ (default: off)",
 		parse: func(s *Server, v string) error { return parsePprof(&s.Pprof, v) }},
+	{name: "trace-endpoint", parse: parseTraceEndpoint,
+		usage: "`URL` of an OTLP/HTTP receiver for OpenTelemetry traces, such as http://localhost:4318 (default: off)"},
+	{name: "trace-sample", value: "0.01", parse: parseTraceSample,
+		usage: "`SHARE` of the requests that are traced, 0 to 1; a request's traceparent header overrides it"},
 	{name: "auth-tokens", usage: "`FILE` of bearer tokens, made by 'tiercel token create'; every request needs one then",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},
 	{name: "link-secrets", usage: "`FILE` with the tokens that links show to other clusters; see 'tiercel link add --help'",

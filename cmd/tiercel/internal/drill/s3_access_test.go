@@ -141,7 +141,8 @@ func (n *guardedNode) settingsHold(t *testing.T) {
 func (n *guardedNode) refusalsAreSeen(t *testing.T) {
 	assert.Contains(t, n.text(t, n.web, "site.s3.test/shut"), "AccessDenied")
 	metrics := n.text(t, http.DefaultClient, n.rest+"/metrics")
-	assert.Contains(t, metrics, `tiercel_http_requests_total{method="any",route="s3",status="4xx"} 1`)
+	assert.Contains(t, metrics, `tiercel_http_requests_total{method="GET",route="s3",status="4xx"} 1`)
+	assert.Contains(t, metrics, `tiercel_http_errors_total{code="AccessDenied",method="GET",route="s3"} 1`)
 	assert.Contains(t, metrics, `tiercel_http_refused_requests_total{reason="unauthenticated"} 1`)
 	assert.Eventually(t, func() bool {
 		text, _ := os.ReadFile(filepath.Join(n.dir, "audit", "refused.log"))

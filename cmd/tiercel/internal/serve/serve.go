@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
 
 	"tiercel/actors"
 	"tiercel/actors/edge"
@@ -109,6 +111,7 @@ type serving struct {
 	node     *live.Node
 	client   *edge.Client
 	licence  licence
+	registry *prometheus.Registry
 	memory   memory
 	finder   *discovery.Finder // nil: static
 	listener net.Listener
@@ -124,7 +127,9 @@ type serving struct {
 	secretsRead chan struct{}
 	notices     atomic.Pointer[[]string] // what operators should know about this node
 	links       *nodeLinks
-	stopLinks   func() // nil before they are started
+	stopLinks   func()       // nil before they are started
+	tracer      trace.Tracer // nil: off
+	closeTraces func()
 }
 
 func (s *serving) open(ctx context.Context) error {
@@ -162,11 +167,16 @@ func (s *serving) open(ctx context.Context) error {
 	}
 	close(s.secretsRead)
 	id := s.data.Dir.Identity()
+	if err := s.openTraces(id.NodeID); err != nil {
+		return err
+	}
+	s.registry = prometheus.NewRegistry()
 	s.node, err = live.New(live.Config{
 		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Log: s.log, RPC: s.cfg.RPC, Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
 		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) {
 			s.halted <- reason
 		},
+		Metrics: s.registry, Tracer: s.tracer,
 	})
 	if err != nil {
 		return err
@@ -177,10 +187,12 @@ func (s *serving) open(ctx context.Context) error {
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 	})
+	s.registerMetrics()
 	s.links = s.newLinks()
 	s.http = httpapi.New(s.guard(httpapi.Config{
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded, SpoolDir: filepath.Join(s.cfg.DataDir, "tmp"),
-		MaxConnections: s.maxConnections(), Links: s.links, Node: s,
+		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
+		Tracer: s.tracer, Node: s,
 	}), s.client)
 	if _, err = actors.Start(s.node, s.data, s.options()); err != nil || s.finder == nil {
 		return err
@@ -263,6 +275,9 @@ func (s *serving) close() error {
 	}
 	if s.data != nil {
 		errs = append(errs, s.data.Close())
+	}
+	if s.closeTraces != nil {
+		s.closeTraces()
 	}
 	return errors.Join(errs...)
 }

@@ -1,0 +1,39 @@
+package gateway
+
+import (
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+)
+
+// meter updates the metrics that describe the gateway's state. The sweep calls it, so requests pay nothing.
+func (g *Gateway) meter(ctx *runtime.Context) {
+	m := ctx.Meters()
+	m.QueuedWrites.Set(float64(len(g.ops)))
+	m.QueuedBytes.Set(float64(g.held))
+	m.QueuedReads.Set(float64(g.reads.count))
+	if !g.serving() {
+		m.HasMaster.Set(0)
+		return
+	}
+	m.HasMaster.Set(1)
+	epoch := model.Epoch{Generation: g.master.EpochGeneration, Term: g.master.EpochTerm}
+	if g.metered != epoch && g.metered != (model.Epoch{}) {
+		m.MasterChanges.Inc()
+	}
+	g.metered = epoch
+}
+
+// meterStep tells metrics and traces that a write is about to enter the state s.
+func meterStep(ctx *runtime.Context, o *op, s state) {
+	ctx.Renumbered(o.from, o.request, o.id)
+	if s < o.state || o.state == committing {
+		ctx.Meters().Retries.Inc()
+	}
+}
+
+// trace tells traces which reads travel under the number of the batch.
+func (b *readBatch) trace(ctx *runtime.Context) {
+	for _, r := range b.items {
+		ctx.Renumbered(r.from, r.request, b.id)
+	}
+}

@@ -1,0 +1,62 @@
+package runtime
+
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// Meters are the metrics that actors record. Actors cannot read them, so they have no effect on a simulation.
+type Meters struct {
+	// MasterTerm is the term in which this node is the master, or 0.
+	MasterTerm interface{ Store(uint64) }
+
+	MasterChanges, Retries, DamagedCopies interface{ Inc() }
+
+	HasMaster, QueuedWrites, QueuedBytes, QueuedReads, CommitIndex, AppliedIndex interface{ Set(float64) }
+
+	LogSync, LogBatch, Commit, VolumeSync, VolumeBatch, VolumeBatchBytes interface{ Observe(float64) }
+}
+
+// NewMeters declares the metrics of actors. reg may be nil.
+func NewMeters(reg prometheus.Registerer, masterTerm *atomic.Uint64) *Meters {
+	in := promauto.With(reg)
+	counter := func(name, help string) prometheus.Counter {
+		return in.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+	}
+	gauge := func(name, help string) prometheus.Gauge {
+		return in.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+	}
+	histogram := func(name string, buckets []float64, help string) prometheus.Histogram {
+		return in.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
+	}
+	seconds := []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10}
+	items, bytes := prometheus.ExponentialBuckets(1, 4, 7), prometheus.ExponentialBuckets(4<<10, 4, 7)
+	return &Meters{
+		MasterTerm:    masterTerm,
+		HasMaster:     gauge("tiercel_node_has_master", "1 while this node has a master that takes writes."),
+		MasterChanges: counter("tiercel_node_master_changes_total", "New masters that this node saw after its first."),
+
+		QueuedWrites: gauge("tiercel_gateway_queued_writes", "Writes that have no outcome yet."),
+		QueuedBytes:  gauge("tiercel_gateway_queued_bytes", "Content of the queued writes."),
+		QueuedReads:  gauge("tiercel_gateway_queued_reads", "Lookups that have no answer yet."),
+		Retries:      counter("tiercel_gateway_retries_total", "Steps of writes that were repeated."),
+
+		CommitIndex:  gauge("tiercel_log_commit_index", "Newest entry that this node knows to be committed."),
+		AppliedIndex: gauge("tiercel_log_applied_index", "Newest entry that this node's catalog has applied."),
+		LogSync:      histogram("tiercel_log_fsync_seconds", seconds, "Time to write and sync one batch of the log."),
+		LogBatch:     histogram("tiercel_log_batch_entries", items, "Entries in one batch of the log."),
+		Commit: histogram("tiercel_log_commit_seconds", seconds,
+			"Time from a command's arrival at this master to its outcome."),
+
+		VolumeSync: histogram("tiercel_volume_fsync_seconds", seconds,
+			"Time to write and sync one batch of a volume."),
+		VolumeBatch:      histogram("tiercel_volume_batch_records", items, "Records in one batch of a primary."),
+		VolumeBatchBytes: histogram("tiercel_volume_batch_bytes", bytes, "Content in one batch of a primary."),
+		DamagedCopies:    counter("tiercel_volume_damaged_copies_total", "Copies that a scrub found damaged."),
+	}
+}
+
+// Meters returns the metrics of this node.
+func (c *Context) Meters() *Meters { return c.shell.host.Meters() }

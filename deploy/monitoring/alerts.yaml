@@ -1,0 +1,208 @@
+# Alert rules for Prometheus; see docs/operations/monitor.md. Each cluster is one job whose name contains "tiercel".
+#
+# The series of the cluster come only from the master. "max by (job) (last_over_time(...[2m]))" carries them across a
+# change of master, so that an alert neither resolves nor starts its wait again. If they are absent for longer, then
+# TiercelNoMaster, TiercelMasterNotScraped or TiercelAllNodesDown fires.
+groups:
+  - name: tiercel
+    rules:
+      - alert: TiercelNoMaster
+        expr: max by (job) (tiercel_node_has_master) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster has no master, so writes wait and then fail.
+          description: >-
+            Run 'tiercel status' to see which voters are missing, and start them. If they are lost for good, see
+            docs/operations/recover.md.
+
+      - alert: TiercelAllNodesDown
+        expr: max by (job) (up{job=~".*tiercel.*"}) == 0 or absent(up{job=~".*tiercel.*"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus reaches no node.
+          description: >-
+            Run 'tiercel status'. If that works, check the targets, the token and the authority in Prometheus.
+
+      - alert: TiercelNodeDown
+        expr: up{job=~".*tiercel.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus does not reach {{ $labels.instance }}.
+          description: Run 'tiercel workers'. Start the node, or read in its log why it stopped.
+
+      - alert: TiercelNodeCutOff
+        expr: tiercel_node_has_master == 0 and on (job) tiercel_node_has_master == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} does not reach the master.
+          description: >-
+            Run 'tiercel status' against that node. Check the network and the certificates between the nodes.
+
+      - alert: TiercelMasterNotScraped
+        expr: max by (job) (tiercel_node_has_master) == 1 unless on (job) tiercel_cluster_debt_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The master's metrics are missing, so most alerts cannot fire.
+          description: Run 'tiercel master' and check that Prometheus scrapes that node.
+
+      - alert: TiercelMasterChangesOften
+        expr: max by (job) (increase(tiercel_node_master_changes_total[15m])) > 3.5
+        labels: {severity: warning}
+        annotations:
+          summary: The master changed more than three times in 15 minutes.
+          description: Run 'tiercel workers' and look for voters with a slow disk, a high load or a bad network.
+
+      - alert: TiercelWorkerDown
+        expr: |
+          max by (job) (sum without (state) (
+            last_over_time(tiercel_cluster_workers{state!="healthy"}[2m]))) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Workers miss their heartbeats.
+          description: >-
+            Run 'tiercel workers' and start them. For one that will not return, run 'tiercel workers remove WORKER'.
+
+      - alert: TiercelManyErrors
+        expr: |
+          sum by (job) (rate(tiercel_http_requests_total{route=~"/api/.*|s3",status="5xx"}[5m]))
+          / sum by (job) (rate(tiercel_http_requests_total{route=~"/api/.*|s3"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: More than 5 % of the requests fail.
+          description: Run 'tiercel status'. The metric tiercel_http_errors_total has the codes.
+
+      - alert: TiercelActorRestarted
+        expr: increase(tiercel_actor_restarts_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: An actor of {{ $labels.instance }} failed and was restarted.
+          description: Run 'tiercel status', and report the line "actor panicked" of that node's log as a bug.
+
+      - alert: TiercelSlowFsync
+        expr: |
+          histogram_quantile(0.9, rate(tiercel_log_fsync_seconds_bucket[5m])) > 0.25
+          or histogram_quantile(0.9, rate(tiercel_volume_fsync_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A tenth of the syncs of {{ $labels.instance }} take more than 250 ms.
+          description: Look for disk errors and for other load on the disk. To replace it, run 'tiercel drain WORKER'.
+
+      - alert: TiercelDiskTakesNothing
+        expr: max by (job, problem) (last_over_time(tiercel_cluster_troubled_disks{problem!="slow"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk is {{ $labels.problem }} and takes no new data.
+          description: >-
+            Run 'tiercel status' to see which. Add space to a full one; for a failing one run 'tiercel drain WORKER'.
+
+      - alert: TiercelReadOnly
+        expr: max by (job) (last_over_time(tiercel_cluster_state{state="read_only"}[2m])) == 1
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: No worker takes new data.
+          description: Run 'tiercel status'. Delete files, or add capacity or a worker.
+
+      - alert: TiercelFullInThreeDays
+        expr: |
+          sum by (job) (max by (job, disk_type) (last_over_time(tiercel_cluster_free_bytes[2m])))
+          < 3 * 86400 * deriv(
+            sum by (job) (max by (job, disk_type) (last_over_time(tiercel_cluster_used_bytes[2m])))[6h:1m])
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: At the pace of the last six hours, the cluster is full within three days.
+          description: Run 'tiercel quota list' to see which tenant grows. Delete files, or add capacity or a worker.
+
+      - alert: TiercelCriticalDataLacksCopies
+        expr: max by (job) (last_over_time(tiercel_cluster_debt_bytes{tier="1"}[2m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: Data of tier 1 has lacked copies for ten minutes.
+          description: Run 'tiercel replication', and 'tiercel jobs' to see what blocks the repair.
+
+      - alert: TiercelContentUnreachable
+        expr: max by (job, tier) (last_over_time(tiercel_cluster_troubled_volumes{problem="stranded"}[2m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: All copies of some files of tier {{ $labels.tier }} are on workers that are away.
+          description: Start those workers. 'tiercel replication files --state stranded' names the files.
+
+      - alert: TiercelContentLost
+        expr: max by (job, tier) (last_over_time(tiercel_cluster_troubled_volumes{problem="lost"}[2m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Some files of tier {{ $labels.tier }} have no intact copy.
+          description: Run 'tiercel replication files'. Store those files again, or delete them.
+
+      - alert: TiercelDamageFound
+        expr: |
+          increase(tiercel_volume_checksum_failures_total[1h]) > 0
+          or increase(tiercel_volume_damaged_copies_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} returned damaged data.
+          description: >-
+            Run 'tiercel replication files' to see whether a file is affected. If it recurs, run 'tiercel drain WORKER'.
+
+      - alert: TiercelStormBrake
+        expr: max by (job) (last_over_time(tiercel_cluster_storm_brake_engaged[2m])) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Many workers are missing, and the storm brake holds their repair back.
+          description: Start them. If they are gone for good, run 'tiercel workers release-brake'.
+
+      - alert: TiercelArchiveLags
+        expr: max by (job) (last_over_time(tiercel_cluster_archive_lag_seconds[2m])) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The archive of the catalog is more than five minutes behind.
+          description: Run 'tiercel status' to see why it cannot be written.
+
+      - alert: TiercelLinkLags
+        expr: max by (job, link) (last_over_time(tiercel_link_lag_seconds[2m])) > 900
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The link {{ $labels.link }} is more than 15 minutes behind.
+          description: Run 'tiercel link show {{ $labels.link }}'.
+
+      - alert: TiercelQuotaNearlyUsed
+        expr: |
+          max by (job, tenant) (last_over_time(tiercel_tenant_used_bytes[2m]))
+          > 0.9 * max by (job, tenant) (last_over_time(tiercel_tenant_limit_bytes[2m]))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The tenant {{ $labels.tenant }} uses more than 90 % of its quota.
+          description: Run 'tiercel quota list'. Raise the limit, or have the tenant delete files.
+
+      - alert: TiercelLicenseExpires
+        expr: max by (job) (last_over_time(tiercel_cluster_license_remaining_seconds[2m])) < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The licence expires within 30 days, or has expired.
+          description: Get a new one and run 'tiercel license install FILE'.
+
+      - alert: TiercelCertificateExpires
+        expr: last_over_time(tiercel_certificate_remaining_seconds[1d]) < 21 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 21 days, or has expired.
+          description: >-
+            Make a new one with 'tiercel certs' and replace the files; the node reads them without a restart.

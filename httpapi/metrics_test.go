@@ -1,0 +1,78 @@
+package httpapi
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/valyala/fasthttp"
+
+	"tiercel/messages"
+)
+
+func TestMetrics_CountingARequestAllocatesNothing(t *testing.T) {
+	m := newMetrics(prometheus.NewRegistry())
+	s3 := m.beside("s3")
+	var ctx fasthttp.RequestCtx
+	ctx.Error("<Error><Code>NoSuchKey</Code></Error>", 404)
+	assert.Zero(t, testing.AllocsPerRun(999, func() { s3[methodIndex(&ctx)].observeBeside(&ctx, time.Second) }))
+	assert.Equal(t, 1000.0, valueOf(m.errors.WithLabelValues("s3", "GET", "NoSuchKey")))
+}
+
+// troubledMaster answers what a scrape asks, with another number in each field.
+type troubledMaster struct {
+	Gateway
+	unchecked bool
+}
+
+func (m *troubledMaster) Status(context.Context) (*messages.ClusterStatusReply, error) {
+	return &messages.ClusterStatusReply{
+		State: "healthy", Unchecked: m.unchecked, Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true}},
+		Workers: []*messages.WorkerRow{{State: messages.WorkerState_UNREACHABLE}}, WorkerNodes: []string{"a"},
+		Totals: []*messages.TenantRow{{Files: 2, UsedBytes: 3}},
+		Capacity: []*messages.CapacityReport{
+			{DiskType: "ssd", TotalBytes: 10, UsedBytes: 4, FreeBytes: 5, FullDisks: []string{"a"}},
+		},
+		Jobs: []*messages.JobRow{{Kind: messages.JobKind_DRAIN, State: messages.JobState_PAUSED}},
+	}, nil
+}
+
+func (*troubledMaster) Ask(_ context.Context, request messages.Headed) (messages.Answer, error) {
+	switch m := request.(type) {
+	case *messages.DescribeArchive:
+		return &messages.DescribeArchiveReply{IntervalMs: 1, LagMs: 6500}, nil
+	case *messages.ListQuotas:
+		if m.After == "" {
+			return &messages.ListQuotasReply{Next: "a", Quotas: []*messages.QuotaInfo{{Tenant: "a", UsedBytes: 7}}}, nil
+		}
+		return &messages.ListQuotasReply{Quotas: []*messages.QuotaInfo{{Tenant: "b", Limited: true, LimitBytes: 8}}}, nil
+	}
+	return &messages.DescribeReplicationReply{Tiers: []*messages.TierReplication{
+		{Tier: 1, DebtBytes: 11, OldestDebtSeconds: 12, Sealed: 13, Lost: 14, Stranded: 15},
+	}}, nil
+}
+
+func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
+	scrape := func(master *troubledMaster, query string) string {
+		s := New(Config{MasterTerm: func() uint64 { return 1 }, ScrapePatience: longEnough}, master)
+		var ctx fasthttp.RequestCtx
+		ctx.Request.SetRequestURI("http://tiercel/metrics")
+		assert.NoError(t, s.routeOf("GET", []byte("/metrics")).serve(&call{s: s, ctx: &ctx, query: []byte(query)}))
+		return string(ctx.Response.Body())
+	}
+	text := scrape(&troubledMaster{}, "tenants=true")
+	for _, line := range []string{
+		`state{state="degraded"} 1`, `state{state="healthy"} 0`, `workers{state="unreachable"} 1`, `cluster_files 2`,
+		`logical_bytes 3`, `used_bytes{disk_type="ssd"} 4`, `free_bytes{disk_type="ssd"} 5`, `disks{problem="full"} 1`,
+		`jobs{kind="drain",state="paused"} 1`, `brake_engaged 1`, `archive_lag_seconds 6.5`, `debt_bytes{tier="1"} 11`,
+		`debt_age_seconds{tier="1"} 12`, `volumes{state="sealed",tier="1"} 13`, `volumes{problem="lost",tier="1"} 14`,
+		`volumes{problem="stranded",tier="1"} 15`, `used_bytes{tenant="a"} 7`, `limit_bytes{tenant="b"} 8`,
+	} {
+		assert.Contains(t, text, line+"\n")
+	}
+	assert.NotContains(t, text, `limit_bytes{tenant="a"}`)
+	assert.NotContains(t, scrape(&troubledMaster{}, ""), "tiercel_tenant_")
+	assert.NotContains(t, scrape(&troubledMaster{unchecked: true}, ""), "tiercel_cluster_")
+}

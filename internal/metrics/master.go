@@ -1,0 +1,59 @@
+package metrics
+
+import (
+	"sync"
+	"time"
+)
+
+// maxAge is how long a reading may be shown in place of a newer one that is slow.
+const maxAge = 2 * time.Minute
+
+// OfMaster is a source for Table that has a value only while this node is the master.
+type OfMaster[T any] struct {
+	// Term returns the term in which this node is the master, or 0.
+	Term func() uint64
+	// Read may block. It returns nil if it fails. Only one call runs at a time, however many scrapes there are.
+	Read func() *T
+	// Patience is how long a scrape waits for Read before it takes the previous reading.
+	Patience time.Duration
+
+	mu      sync.Mutex
+	reading chan struct{} // closed when the running Read returns; nil if none runs
+	value   *T
+	term    uint64
+	at      time.Time
+}
+
+// Get returns the newest reading of the present term, or nil. On a node that is not the master it returns at once.
+func (m *OfMaster[T]) Get() *T {
+	term := m.Term()
+	if term == 0 {
+		return nil
+	}
+	select {
+	case <-m.refresh(term):
+	case <-time.After(m.Patience):
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.term != m.Term() || time.Since(m.at) > maxAge {
+		return nil
+	}
+	return m.value
+}
+
+func (m *OfMaster[T]) refresh(term uint64) <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.reading == nil {
+		m.reading = make(chan struct{})
+		go func() {
+			value := m.Read()
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			close(m.reading)
+			m.reading, m.value, m.term, m.at = nil, value, term, time.Now()
+		}()
+	}
+	return m.reading
+}
