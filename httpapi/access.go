@@ -17,22 +17,22 @@ type Tokens interface {
 // need is what a route (routes.go) requires of its caller.
 type need struct {
 	open    bool       // no token at all
-	role    model.Role // the least
-	cluster bool       // of a token that is bound to the cluster: it shows or changes what is not one tenant's
-	tenant  bool       // about the files of one tenant, which X-Tenant-ID may name; elsewhere it says nothing
+	role    model.Role // the lowest role allowed
+	cluster bool       // needs a token bound to the cluster
+	tenant  bool       // concerns one tenant's files; other routes ignore X-Tenant-ID
 	audited bool       // a management action: it goes into the audit log, refused ones too
 }
 
 var (
 	needNothing = need{open: true}
 	needToken   = need{role: model.RoleReadOnly}
-	// Of one tenant: whose is for the token to say, never for the request.
+	// Routes for one tenant. The token decides which tenants a request may name.
 	needRead  = need{role: model.RoleReadOnly, tenant: true}
 	needWrite = need{role: model.RoleReadWrite, tenant: true}
 	// Of the cluster.
 	needWatch  = need{role: model.RoleReadOnly, cluster: true}
 	needManage = need{role: model.RoleAdmin, cluster: true, audited: true}
-	// Of another cluster. The handler checks the tenant, which is in the body.
+	// The route for another cluster. The handler checks the tenant, which is in the body.
 	needLink = need{role: model.RoleLink}
 )
 
@@ -100,10 +100,10 @@ func (n need) judge(who *model.Principal) error {
 	return nil
 }
 
-// settleTenant replaces the tenant that a request names by the one it gets.
+// settleTenant checks the request's tenant against its token, and sets the tenant to use.
 func (c *call) settleTenant() error {
 	if c.h.tenant == nil && c.who.Cluster() {
-		return nil // the default, as ever
+		return nil // the default tenant
 	}
 	named := ""
 	if c.h.tenant != nil {

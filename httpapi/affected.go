@@ -12,15 +12,14 @@ import (
 	"tiercel/messages"
 )
 
-// losses is what is asked about content that cannot be read.
+// losses is the part of Gateway that lists unreadable content.
 type losses interface {
-	// Affected returns some of the files with such content, behind a place: of one state
-	// unless that is CONTENT_STATE_UNSPECIFIED, of one tenant unless that is empty. There
-	// may be more, from Next on, though it names none.
+	// Affected returns a page of unreadable files after a cursor. state and tenant filter them if set. A page may be
+	// empty although Next is set.
 	Affected(ctx context.Context, tenant string, state messages.ContentState, after string, limit uint32) (*messages.FindAffectedReply, error)
 }
 
-// contentStates are the words for how content stands that cannot be read.
+// contentStates maps the API's names to the states of unreadable content.
 var contentStates = map[string]messages.ContentState{
 	"lost": messages.ContentState_CONTENT_LOST, "damaged": messages.ContentState_CONTENT_DAMAGED, "stranded": messages.ContentState_CONTENT_STRANDED,
 }
@@ -35,8 +34,8 @@ type affectedQuery struct {
 	limit                uint32
 }
 
-// listAffected answers GET /cluster/replication/files: the files that the volumes which
-// are lost, damaged or stranded concern, by tenant and path, a page at a time.
+// listAffected answers GET /cluster/replication/files: the files in lost, damaged or stranded volumes, by tenant and
+// path, a page at a time.
 func (c *call) listAffected() error {
 	req, err := c.readAffected()
 	if err != nil {

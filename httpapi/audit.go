@@ -8,7 +8,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// maxAuditedBodyBytes bounds what of a request's body an Action repeats.
+// maxAuditedBodyBytes limits the part of a request's body that is logged.
 const maxAuditedBodyBytes = 2 << 10
 
 // Action is a line of the audit log: a management action with its caller and outcome, or a request whose caller was
@@ -24,18 +24,17 @@ type Action struct {
 	Remote    string     `json:"remote,omitempty"` // host:port of the sender
 	Method    string     `json:"method,omitempty"`
 	Route     string     `json:"route"`             // as the API documents it; of a node's own actions: their name
-	Subject   string     `json:"subject,omitempty"` // path, and of the query what is known; a token is not repeated
-	Body      string     `json:"body,omitempty"`    // of JSON, its beginning
+	Subject   string     `json:"subject,omitempty"` // path and query, with secrets masked
+	Body      string     `json:"body,omitempty"`    // the start of a JSON body
 	Outcome   string     `json:"outcome"`           // done, or the error code
 	Status    int        `json:"status,omitempty"`
 	Detail    string     `json:"detail,omitempty"`
-	// Of a line that sums up refusals like one before it: how many, from At to Until.
+	// In a summary line, Repeated counts the similar refusals from At to Until.
 	Repeated int64     `json:"repeated,omitempty"`
 	Until    time.Time `json:"until,omitzero"`
 }
 
-// auditedParameters of a query are repeated with their values. Whatever else is in one may
-// be anything, a secret too, and was refused.
+// auditedParameters are the query parameters whose values are logged. Other values could be secrets.
 var auditedParameters = []string{"dry_run", "force"}
 
 // secretForm matches a token, alone or within a text.
@@ -46,7 +45,7 @@ func withoutSecrets(text []byte) string {
 	return secretForm.ReplaceAllString(strings.ToValidUTF8(string(text), "\ufffd"), model.TokenPrefix+"…")
 }
 
-// subject is the path and what is known of the query. Percent-encoding hides no token.
+// subject returns the path and query for the log. Tokens are masked even if they are percent-encoded.
 func (c *call) subject() string {
 	said := withoutSecrets(c.path)
 	if plain, ok := decodeParameter(c.path); ok && secretForm.MatchString(plain) {
@@ -81,7 +80,7 @@ func (c *call) audit() {
 	}
 }
 
-// action is the call as the audit log has it; nil when it does not belong there.
+// action returns the audit line of a call, or nil if it is not audited.
 func (c *call) action() *Action {
 	if c.s.cfg.Audit == nil || !c.route.needs.audited || c.who == nil || c.withdrawn {
 		return nil

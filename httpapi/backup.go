@@ -19,7 +19,7 @@ import (
 type backupStream struct {
 	s     *Server
 	index uint64
-	at    uint64 // offset behind rest
+	at    uint64 // offset of the end of rest
 	total uint64
 	rest  []byte
 
@@ -90,7 +90,7 @@ func (st *backupStream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Close closes the accounts of the request.
+// Close records the end of the request in the metrics and the audit log.
 func (st *backupStream) Close() error {
 	if st.done {
 		return nil
@@ -110,7 +110,7 @@ func (st *backupStream) Close() error {
 	return nil
 }
 
-// learnArchive adds what the master says of the archive, if it answers soon and keeps one.
+// learnArchive adds the state of the archive to a status, if the master reports it in time.
 func (c *call) learnArchive(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 	if r.Unchecked || a.State == "no_master" {
 		return

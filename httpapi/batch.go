@@ -25,7 +25,7 @@ const (
 	typeRecords = "application/vnd.tiercel.records"
 )
 
-// decodeBytes is the buffer behind which every format is decoded; that of a large body has largeDecodeBytes.
+// Sizes of the read buffer of a batch. A body of at least largeBody bytes gets the larger one.
 const (
 	decodeBytes      = 16 << 10
 	largeDecodeBytes = 64 << 10
@@ -39,15 +39,15 @@ type batchRequest struct {
 	size                   int64 // of the body, or -1
 }
 
-// batchDecoder gives the items of a body. A bad item has its error in it and does not
-// keep the next from being read; an error in its place is of the body (io.EOF: its end).
+// batchDecoder reads the items of a body. A bad item carries its own error, and decoding continues. An error from next
+// ends the batch; io.EOF is the normal end.
 type batchDecoder interface {
 	next() (*model.BatchItem, error)
 }
 
-// postBatch answers POST /batch: each item with its receipt or its error, in order. The
-// status is 200 when the body was read to its end, however its items fared; otherwise it
-// is that of the error which ended it, beside the answers to the items before.
+// postBatch answers POST /batch: each item with its receipt or its error, in order. The status is 200 when the body was
+// read to its end, even if items failed. Otherwise it is the status of the error that ended the batch, and the answer
+// also lists the earlier items.
 func (c *call) postBatch() error {
 	req, err := c.readBatch()
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *call) postBatch() error {
 	return nil
 }
 
-// expectBatch judges a batch before its body.
+// expectBatch validates a batch before its body is sent.
 func (c *call) expectBatch() error {
 	_, err := c.readBatch()
 	return err
@@ -134,7 +134,7 @@ func (c *call) batchTier(q map[string]string) (model.Tier, error) {
 	return named, nil
 }
 
-// batchBody gives the items of a body to the gateway and holds them to the limits.
+// batchBody gives the items of a body to the gateway and enforces the limits.
 type batchBody struct {
 	body    *body
 	batch   batchRequest
@@ -244,7 +244,7 @@ func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err 
 	}
 }
 
-// answerBatch sends the answer; what holds it is given back when it was sent.
+// answerBatch sends the answer, and releases its spool afterwards.
 func (c *call) answerBatch(a *batchAnswer, err error) {
 	status := fasthttp.StatusOK
 	text := a.text[:0]
@@ -292,7 +292,7 @@ func (h *heldAnswer) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close closes the accounts of the request.
+// Close releases the spool and records the end of the request.
 func (h *heldAnswer) Close() error {
 	if h.done {
 		return nil
@@ -307,7 +307,7 @@ func (h *heldAnswer) Close() error {
 	return nil
 }
 
-// item makes an item of what a decoder has read. An error is the item's.
+// item builds a batch item from decoded fields. Any error is stored in the item.
 func (r *batchRequest) item(path string, tier model.Tier, size int64, content io.Reader) *model.BatchItem {
 	joined, err := model.JoinPath(r.prefix, path)
 	if err != nil {
@@ -333,14 +333,13 @@ func errItemTooLarge(size int64) error {
 	return model.Errorf(model.CodeTooLarge, "read batch", "the item has %d bytes; at most %d are allowed in this format, larger files go by %s or PUT", size, model.MaxExtentBytes, typeTar)
 }
 
-// growing is a buffer that grows with what arrives, under a share of the memory.
+// growing is a buffer that grows as data arrives, and is charged to a memory share.
 type growing struct {
 	memory *share
 	data   []byte
 }
 
-// room makes room for n more bytes. What a decoder copies out of the buffer is no larger
-// than the buffer, so twice its size is taken.
+// room makes room for n more bytes. It charges twice the buffer's size, to cover a decoder's copy of it.
 func (g *growing) room(n int) error {
 	need := len(g.data) + n
 	if need <= cap(g.data) {

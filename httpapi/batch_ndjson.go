@@ -12,11 +12,11 @@ import (
 	"tiercel/cluster/model"
 )
 
-// maxLineBytes fits an item at its limits, its path all escapes.
+// maxLineBytes fits the largest item, even with a fully escaped path.
 const maxLineBytes = model.MaxExtentBytes/3*4 + 4 + 6*model.MaxPathBytes + 256
 
-// ndjsonDecoder reads one JSON object a line: {"path","data_base64","tier"?}. A line that
-// is none is a bad item; the next line is read all the same. Empty lines are no items.
+// ndjsonDecoder reads one JSON object a line: {"path","data_base64","tier"?}. An invalid line is a bad item, and
+// decoding continues. Empty lines are skipped.
 type ndjsonDecoder struct {
 	in    *bufio.Reader
 	batch batchRequest
@@ -37,7 +37,7 @@ func (d *ndjsonDecoder) next() (*model.BatchItem, error) {
 	}
 }
 
-// readLine reads up to the next line feed; of one that is too long only the beginning.
+// readLine reads up to the next line feed. It truncates a line that is too long.
 func (d *ndjsonDecoder) readLine() (tooLong bool, err error) {
 	d.line.data = d.line.data[:0]
 	for {
@@ -76,7 +76,7 @@ func (d *ndjsonDecoder) decode(line []byte) *model.BatchItem {
 	if err != nil {
 		return &model.BatchItem{Path: clip(path), Err: err}
 	}
-	// Read twice, so that it is known to be whole before it goes further, and never held.
+	// Decode twice: first to validate, then as a stream. This avoids holding the decoded content.
 	size, err := io.Copy(io.Discard, base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
 	switch {
 	case err != nil:

@@ -27,10 +27,9 @@ const (
 	statAhead = 128
 )
 
-// readFiles answers POST /batch/read: the files as a tar archive, in the order asked
-// for. What cannot be read is an empty entry with the PAX records TIERCEL.error (the
-// code) and TIERCEL.message. If a file breaks off after its header was sent, the response
-// is cut.
+// readFiles answers POST /batch/read: the files as a tar archive, in the order asked for. An unreadable file is an
+// empty entry with the PAX records TIERCEL.error (the code) and TIERCEL.message. If a file breaks off after its header
+// was sent, the response is cut.
 func (c *call) readFiles() error {
 	tenant, err := readTenant(c.h.tenant)
 	if err == nil {
@@ -186,14 +185,14 @@ type tarStream struct {
 	done  bool
 }
 
-// foundRow is a path and what a quorum says of it.
+// foundRow is the result of looking up a path.
 type foundRow struct {
 	path string
 	stat *messages.StatReply
 	err  error
 }
 
-// unchecked reports whether no quorum was asked, for a row as for a file that is missing.
+// unchecked reports whether the result, found or not, lacks a quorum's confirmation.
 func (f *foundRow) unchecked() bool {
 	return f.stat.GetUnchecked() || f.err != nil && clientError(f.err).Details[model.DetailConsistency] == model.ConsistencyUnchecked
 }
@@ -303,7 +302,7 @@ func (st *tarStream) entry(f foundRow) error {
 		f.stat, f.err = st.stat(f.path)
 	}
 	if err := st.s.base.Err(); err != nil {
-		return err // this node goes down: what is left is not missing
+		return err // the node is stopping; do not report the other files as missing
 	}
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.path, "/"), Mode: 0o644, PAXRecords: map[string]string{}}
 	if f.unchecked() {
@@ -331,7 +330,7 @@ func (st *tarStream) stat(path string) (*messages.StatReply, error) {
 	return statFile(ctx, st.s.gw, st.tenant, path, false)
 }
 
-// Close closes the accounts of the request.
+// Close releases the buffers and records the end of the request.
 func (st *tarStream) Close() error {
 	if st.done {
 		return nil

@@ -16,10 +16,9 @@ import (
 // maxRecordBytes fits a record at its limits.
 const maxRecordBytes = model.MaxExtentBytes + model.MaxPathBytes + 256
 
-// recordsDecoder reads messages.BatchRecord, each behind its length as a varint, as
-// protodelim writes them. Protodelim itself would take memory for what a length
-// declares; here it grows with what arrives. A record that cannot be decoded is a bad
-// item, and so is one that is too long: the length says where the next begins.
+// recordsDecoder reads messages.BatchRecord, each prefixed with its length as a varint, as protodelim writes them.
+// Protodelim itself would allocate the declared length at once; here the buffer grows as data arrives. A record that
+// cannot be decoded is a bad item, and so is one that is too long: the length says where the next begins.
 type recordsDecoder struct {
 	in      *bufio.Reader
 	batch   batchRequest

@@ -11,7 +11,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Keys of PAX records: what tar has no field for.
+// Keys of PAX recordsfor data that has no tar field.
 const (
 	paxTier      = "TIERCEL.tier"      // of an item: 1, 2 or 3
 	paxError     = "TIERCEL.error"     // of POST /batch/read: the code why an entry has no content
@@ -19,20 +19,19 @@ const (
 	paxUnchecked = "TIERCEL.unchecked" // no quorum was asked for this entry
 )
 
-// tarDecoder reads a tar archive. Its regular files are the items; directories and global
-// headers are none, since a namespace has no directories. Links, devices, pipes and sparse
-// files are bad items. The archive must have its end marker, which is missing if its producer
-// has died.
+// tarDecoder reads a tar archive. Its regular files are the items; directories and global headers are skipped, since a
+// namespace has no directories. Links, devices, pipes and sparse files are bad items. The archive must have its end
+// marker, which is missing if its producer has died.
 //
 // Nearly every entry has a header of one plain block, which is read here. For all others there is archive/tar, which
 // reads no further than the header.
 type tarDecoder struct {
 	in      *bufio.Reader
 	headers *tarInput
-	tar     *tar.Reader // that is about to read a header; nil: look at it first
+	tar     *tar.Reader // reads the next header; nil: try plain first
 	batch   batchRequest
 	left    int64 // bytes of the item's content that were not read
-	padding int64 // behind it
+	padding int64 // after the content
 }
 
 func newTarDecoder(in *bufio.Reader, batch batchRequest) *tarDecoder {
@@ -54,7 +53,7 @@ func (d *tarDecoder) next() (*model.BatchItem, error) {
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil, d.end()
-		case err != nil && !errors.Is(err, tar.ErrInsecurePath): // paths are ours to judge
+		case err != nil && !errors.Is(err, tar.ErrInsecurePath): // JoinPath checks paths
 			if d.headers.err != nil && !errors.Is(d.headers.err, io.EOF) {
 				err = d.headers.err
 			}
@@ -131,7 +130,7 @@ func (d *tarDecoder) file(path string, tier model.Tier, size int64) *model.Batch
 	return d.batch.item(path, tier, size, tarContent{d})
 }
 
-// plainPath removes what tar -C dir -c . writes before every path.
+// plainPath removes the leading "./" that `tar -C dir -c .` writes.
 func plainPath(path string) string {
 	for strings.HasPrefix(path, "./") {
 		path = path[2:]
@@ -139,7 +138,7 @@ func plainPath(path string) string {
 	return path
 }
 
-// item is that of an entry; nil when it is none.
+// item returns the batch item of an entry, or nil if the entry is skipped.
 func (d *tarDecoder) item(h *tar.Header) *model.BatchItem {
 	path := plainPath(h.Name)
 	var err error
@@ -183,7 +182,7 @@ func nameOfType(flag byte) string {
 	return "special file"
 }
 
-// end makes sure that the archive ended as archives do, and nothing is behind it.
+// end checks that the archive has its end marker and no data after it.
 func (d *tarDecoder) end() error {
 	if d.headers.zeros < tarBlock {
 		return badItem("the archive ends without its end marker (two blocks of zeros); whatever made it may not have finished")
@@ -205,7 +204,7 @@ func (d *tarDecoder) end() error {
 
 const tarBlock = 512
 
-// tarInput counts the zeros at the end of what was read, and keeps what ended it.
+// tarInput counts the trailing zero bytes read, and keeps the last error.
 type tarInput struct {
 	in    io.Reader
 	zeros int64

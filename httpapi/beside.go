@@ -58,10 +58,11 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 	return nil
 }
 
-// framingUnknown switches off the judgement of how much of a body is framing: only its own handler sees that.
+// framingUnknown disables the check for excessive framing. Only the other protocol's handler could tell framing from
+// content.
 const framingUnknown = 1 << 50
 
-// beside counts requests of another protocol and gives their bodies our patience.
+// beside wraps another protocol's handler with this server's metrics, request limit and body timeouts.
 func (s *Server) beside(metrics *besideMetrics, handler fasthttp.RequestHandler, refusal Refusal) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) {
 		start := time.Now()

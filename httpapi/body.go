@@ -23,11 +23,10 @@ type body struct {
 	closed atomic.Bool
 }
 
-// errBodyClosed meets a gateway that reads on after Put has returned.
+// errBodyClosed is returned to a gateway that reads after Put has returned.
 var errBodyClosed = errors.New("the request of this body is over")
 
-// openBody takes the connection's patience over for a body of size bytes (-1:
-// chunked).
+// openBody returns a reader for a body of size bytes (-1 if chunked), and starts the connection's body timeouts.
 func (c *call) openBody(size int64) *body {
 	b := &body{from: c.ctx.Request.BodyStream(), conn: c.conn, size: size, digest: c.digests}
 	if b.from == nil || size == 0 {
@@ -61,8 +60,8 @@ func (b *body) Read(p []byte) (int, error) {
 	case b.read == b.size:
 		err = io.EOF
 	case err == io.EOF && (b.size >= 0 || b.conn != nil && b.conn.ended):
-		// The server below takes the end of a connection between two chunks for
-		// the end of the body. A body that was complete did not need to read so far.
+		// fasthttp reports a connection that closes between two chunks as a normal end. A complete body would have
+		// ended before that.
 		err = io.ErrUnexpectedEOF
 	case b.size < 0 && b.read > model.MaxContentBytes:
 		err = errContentTooLarge(b.read)
@@ -82,10 +81,10 @@ func (b *body) close() {
 	}
 }
 
-// failure is what the client did wrong with the body of a file, nil if nothing.
+// failure returns the client's error in sending a file's body, or nil.
 func (b *body) failure() error { return b.fault("; nothing was stored") }
 
-// fault is failure with what follows from it.
+// fault is like failure, with then appended to the message.
 func (b *body) fault(then string) error {
 	const op = "read body"
 	var coded *model.Error

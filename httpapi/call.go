@@ -23,7 +23,7 @@ import (
 type call struct {
 	s     *Server
 	ctx   *fasthttp.RequestCtx
-	conn  *conn // nil in front of no listener of ours
+	conn  *conn // nil if the connection is not from our listener
 	route *route
 	start time.Time
 
@@ -35,8 +35,8 @@ type call struct {
 	scratch     []byte
 	digests     []digest   // of the body, as the headers say
 	body        *body      // nil until a handler reads it
-	streaming   bool       // a stream finishes the call's accounts
-	withdrawn   bool       // only looked at: the handler opens accounts of its own
+	streaming   bool       // a body stream will record the end of the request
+	withdrawn   bool       // only an Expect check; the handler records the request
 	longPath    bool       // only a file that S3 has stored can have the path
 	said        []byte     // the JSON body, for the audit log
 	failed      model.Code // of the error that was answered
@@ -59,7 +59,7 @@ func (s *Server) handle(rt *route) fasthttp.RequestHandler {
 	}
 }
 
-// begin opens the accounts of a request.
+// begin starts a call and counts it as in flight.
 func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 	c := calls.Get().(*call)
 	c.s, c.ctx, c.route, c.start = s, ctx, rt, time.Now()
@@ -74,7 +74,7 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 	return c
 }
 
-// end closes them, and turns a panic into an answer and a log line: one broken request must not take the node down.
+// end finishes a call. It turns a panic into an answer and a log line: one broken request must not take the node down.
 func (c *call) end() {
 	if broken := recover(); broken != nil {
 		c.s.cfg.Logger.Error("panic in an http handler", "request_id", string(c.id),
@@ -109,7 +109,7 @@ func (c *call) leaveBody() {
 	if c.conn == nil || announced <= 0 && announced != -1 || c.body != nil && c.body.whole {
 		return
 	}
-	// The server below goes on with the next request if little is left of a declared length.
+	// fasthttp can reuse the connection if only a little of a declared length is left.
 	if announced == -1 || c.body != nil && (c.streaming || c.body.err != nil) {
 		c.ctx.SetConnectionClose()
 	}
@@ -119,8 +119,7 @@ func (c *call) leaveBody() {
 	c.conn.linger.Store(true)
 }
 
-// check judges what every request must satisfy. A request whose framing is in
-// doubt ends its connection.
+// check validates and authorizes a request. A request whose framing is in doubt ends its connection.
 func (c *call) check() error {
 	err := c.h.scan(c.ctx.Request.Header.RawHeaders())
 	if saneRequestID(c.h.requestID) {
@@ -191,12 +190,12 @@ func (c *call) answerJSON(status int) {
 	c.ctx.Response.SetBody(c.scratch)
 }
 
-// context is the time the gateway has for this request.
+// context returns a context that gives the gateway d for this request.
 func (c *call) context(d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.base(), d)
 }
 
-// filePath and tenant name the file a request is about.
+// filePath returns the tenant and the path of a request's file.
 func (c *call) filePath(check func(string) error) (tenant, path string, err error) {
 	if path, err = decodePath(c.path[len(basePath)+len("/files"):], check); err != nil {
 		return "", "", err
@@ -211,8 +210,7 @@ func (c *call) filePath(check func(string) error) (tenant, path string, err erro
 	return tenant, path, err
 }
 
-// appendRequestID appends a request id that no other process gives:
-// a random part of this one, and a count.
+// appendRequestID appends a unique request id: this process's random prefix and a counter.
 func (s *Server) appendRequestID(dst []byte) []byte {
 	dst = append(dst, s.idPrefix...)
 	return strconv.AppendUint(dst, s.requests.Add(1), 16)

@@ -11,11 +11,10 @@ import (
 	"tiercel/messages"
 )
 
-// noVersion stands in a list of versions for tags that can match none: versions
-// are log indexes, from 1.
+// noVersion stands for a tag that matches no version. Real versions are log indexes and start at 1.
 const noVersion = 0
 
-// writeConditions are the preconditions of a write, judged in apply.
+// writeConditions are the preconditions of a write. The catalog checks them when it applies the write.
 type writeConditions struct {
 	mustNotExist bool     // If-None-Match: *
 	mustExist    bool     // If-Match: *
@@ -78,10 +77,9 @@ func (w *writeConditions) resolveDate(ctx context.Context, gw Gateway, tenant, p
 	return nil
 }
 
-// foresee returns precondition_failed if the conditions do not hold now, so that the body need not
-// be sent. Otherwise they are judged in apply, as ever. It refuses nothing while the state of the
-// file is not certain, nor a write with an idempotency key: that may be stored already, and be the
-// very reason why the conditions no longer hold.
+// foresee returns precondition_failed if the conditions do not hold now, so that the body need not be sent. The catalog
+// still checks them at the commit. It refuses nothing if the file's state is uncertain, or if the write has an
+// idempotency key: an earlier attempt may be why the conditions no longer hold.
 func (w *writeConditions) foresee(ctx context.Context, gw Gateway, req *model.PutRequest) error {
 	if w.message() == nil || req.IdempotencyKey != "" {
 		return nil
@@ -114,10 +112,9 @@ type readConditions struct {
 	ifRangeDate          time.Time
 }
 
-// parseReadConditions reads the conditional headers of a GET or HEAD. Those that only save
-// a transfer are ignored if they are malformed, which means the whole file: an invalid date, as
-// RFC 9110 13.1.3 asks, and an If-None-Match or If-Range that is no tag. A malformed
-// If-Match is refused, since its sender wants one version and no other.
+// parseReadConditions reads the conditional headers of a GET or HEAD. A malformed date (RFC 9110, 13.1.3),
+// If-None-Match or If-Range is ignored, and the whole file is sent. A malformed If-Match is refused, since its sender
+// wants one version and no other.
 func parseReadConditions(h *headers) (c readConditions, err error) {
 	if h.ifMatch == nil && h.ifNoneMatch == nil && h.ifModifiedSince == nil && h.ifUnmodifiedSince == nil && h.ifRange == nil {
 		return c, nil
@@ -138,7 +135,7 @@ func parseReadConditions(h *headers) (c readConditions, err error) {
 	return c, nil
 }
 
-// verdict is what conditions make of a read.
+// verdict is the result of a read's conditions.
 type verdict int
 
 const (

@@ -29,7 +29,7 @@ type Config struct {
 	Tracer trace.Tracer
 	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
 	Tokens Tokens
-	// TLS is what connections must speak; nil: plain TCP.
+	// TLS configures TLS for all connections; nil means plain TCP.
 	TLS *tls.Config
 	// Audit is called with each management action after its answer, on the goroutine that answered it. It may be nil.
 	Audit func(Action)
@@ -56,7 +56,7 @@ type Config struct {
 	// MaxRequests bounds requests under way; the next one is answered
 	// overloaded. Default 2,048.
 	MaxRequests int
-	// MaxRequestsPerConnection closes a connection that has served so many. Default 1,000,000.
+	// MaxRequestsPerConnection closes a connection that has served this many requests. Default 1,000,000.
 	MaxRequestsPerConnection int
 
 	// HeaderTimeout bounds the wait for a request's header and the first 8 KiB
@@ -64,15 +64,14 @@ type Config struct {
 	HeaderTimeout time.Duration
 	// IdleTimeout bounds the wait for the next request. Default 2 min.
 	IdleTimeout time.Duration
-	// StallTimeout is how long a client may pause within a body or a response: what feeds
-	// a pipe (a dump, an archive) does. Default 10 min.
+	// StallTimeout is how long a client may pause within a body or a response. Uploads from a pipe often pause. Default
+	// 10 min.
 	StallTimeout time.Duration
 	// CrowdedStallTimeout is the same while connections, requests or memory are short.
 	// Default 30 s.
 	CrowdedStallTimeout time.Duration
-	// MinBytesPerSecond and RateGrace cut a transfer that, once it was waited for longer
-	// than the grace, averages less, while connections, requests or memory are short.
-	// Defaults 1,024 and 30 s.
+	// MinBytesPerSecond is the lowest average rate allowed while connections, requests or memory are short. It applies
+	// once the server has waited RateGrace for a transfer. Defaults 1,024 and 30 s.
 	MinBytesPerSecond int64
 	RateGrace         time.Duration
 	// Crowded reports whether requests wait for memory that others hold; nil: never.
@@ -81,12 +80,11 @@ type Config struct {
 	// requests, beyond the time its body may take for a PUT, and per piece of a
 	// streamed response. Default 60 s.
 	RequestTimeout time.Duration
-	// LingerTimeout is how long a refused client that falls silent is waited for before its
-	// connection is closed: until it has sent what it was sending, it may not read the
-	// refusal. Default 10 s.
+	// LingerTimeout is how long the server waits for more data from a refused client before it closes the connection.
+	// Some clients read the refusal only after sending their whole body. Default 10 s.
 	LingerTimeout time.Duration
-	// BatchMemory bounds the bytes that all batches together hold while they are decoded
-	// and until their answers were taken; contents are not among them. Default 256 MiB.
+	// BatchMemory bounds the bytes that all batches together hold while they are decoded and until their answers are
+	// read. File content does not count. Default 256 MiB.
 	BatchMemory int64
 	// SpoolDir is where long answers to batches are kept until their clients read them;
 	// default os.TempDir(). SpoolBytes bounds them all, compressed. Default 4 GiB.

@@ -48,7 +48,7 @@ type transfer struct {
 	deadline time.Time // that is armed, zero: none of ours
 	waited   time.Duration
 	bytes    int64
-	held     int // what the kernel would hold, had the client taken nothing since deadline was armed
+	held     int // size of the send queue if the client has read nothing since deadline was set
 }
 
 // shortageCheck is how often a client that has paused for CrowdedStallTimeout is judged again, because memory or
@@ -79,8 +79,8 @@ const (
 // errFraming is the error of a body that is nearly all framing, such as endless chunk extensions.
 var errFraming = errors.New("the framing of the body is many times its content")
 
-// endBody hands it back. What is left of the body is given only a short time,
-// since the server below drains it before the next request.
+// endBody returns the read deadline to fasthttp. The rest of the body gets only a short time, because fasthttp drains
+// it before the next request.
 func (c *conn) endBody() {
 	c.pacing = false
 	if c.armed {
@@ -146,8 +146,8 @@ func (c *conn) Write(p []byte) (int, error) {
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || c.owner.tooSlow(c, &c.out) {
 			return written, err
 		}
-		// A deadline that passed with something written, or taken by the client out of what
-		// was written before, is progress; so is what a client sends before it reads.
+		// The client has made progress if any bytes were written, the send queue has shrunk, or it is still sending its
+		// request.
 		if n > 0 || queued(c.Conn) < c.out.held || c.discarded.Load() > discarded {
 			silent, wait = time.Now(), c.owner.limits.CrowdedStallTimeout
 		} else if !c.owner.waitsFor(c, time.Since(silent)) {
@@ -183,8 +183,8 @@ func (c *conn) Close() error {
 	return c.closeErr
 }
 
-// Bounds of what is read and dropped so that an answer arrives. A client that sends more than
-// that before it reads may lose the answer.
+// Limits on the data that is read and dropped so that an answer arrives. A client that sends more than that before it
+// reads may lose the answer.
 const (
 	lingerBytes = 16 << 30
 	lingerTime  = 10 * time.Minute

@@ -10,7 +10,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// maxTenantPlace is how much longer a place is that names the tenant too.
+// maxTenantPlace is the extra length of a position that includes the tenant.
 const maxTenantPlace = 128
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -9,10 +9,10 @@ import (
 	"tiercel/messages"
 )
 
-// debtPatience is how long the status waits for what the master knows of replication. The rest is in the catalog.
+// debtPatience is how long the status waits for the master's replication figures.
 const debtPatience = time.Second
 
-// learnDebt replaces what the rows say by what the master says, if it answers soon.
+// learnDebt replaces the estimate from the catalog rows with the master's figures, if they arrive in time.
 func (c *call) learnDebt(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 	if a.Replication == nil || r.Unchecked || a.State == "no_master" {
 		return
@@ -33,8 +33,7 @@ func (c *call) learnDebt(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 
 func noDebt() map[string]int64 { return map[string]int64{"1": 0, "2": 0, "3": 0} }
 
-// debtOfRows sums what copies are missing: those that a tier wants and a volume does
-// not have, or that are not known to be whole.
+// debtOfRows estimates the redundancy debt from the catalog: copies that are missing or not verified.
 func debtOfRows(r *messages.ClusterStatusReply) *api.StatusReplication {
 	d := &api.StatusReplication{DebtBytes: noDebt()}
 	for _, v := range r.Volumes {
@@ -56,8 +55,7 @@ func debtOfRows(r *messages.ClusterStatusReply) *api.StatusReplication {
 	return d
 }
 
-// copiesOf is how many copies a tier wants: what its row says, else what the
-// replication factor gives.
+// copiesOf returns the copies of a tier, from its row or else from the replication factor.
 func copiesOf(cluster *messages.ClusterRow, tier model.Tier) uint32 {
 	if row := tierRow(cluster, tier); row.GetCopies() > 0 {
 		return row.Copies

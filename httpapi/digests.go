@@ -13,7 +13,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// digest is what a client says of its body. It is verified while the body is read.
+// digest is a checksum that a client announced for its body. It is verified while the body is read.
 type digest struct {
 	header, algorithm string
 	sum               hash.Hash
@@ -23,9 +23,9 @@ type digest struct {
 // algorithms are the digests that can be verified, by their names in RFC 9530.
 var algorithms = map[string]func() hash.Hash{"md5": md5.New, "sha-256": sha256.New, "sha-512": sha512.New}
 
-// readDigests reads Content-MD5 (RFC 1864), Content-Digest and Repr-Digest (RFC 9530), which are
-// the same for a whole file, and the older Digest (RFC 3230). A header of which nothing can be
-// verified is refused: its sender counts on it.
+// readDigests reads Content-MD5 (RFC 1864), Content-Digest and Repr-Digest (RFC 9530), which are the same for a whole
+// file, and the older Digest (RFC 3230). A header without a supported algorithm is refused, because its sender relies
+// on the check.
 func readDigests(h *headers) ([]digest, error) {
 	if name := digestIn(h.trailer); name != "" {
 		return nil, badHeader("%s is announced as a trailer, which is not read; send it as a header", name)

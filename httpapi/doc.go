@@ -15,6 +15,6 @@
 //   - Every answer has X-Request-Id, every error has the JSON form of docs/api.md.
 //   - A connection whose framing is in doubt is answered once and closed.
 //
-// Read first: gateway.go (what is behind), routes.go (what is offered), call.go
-// (one request from begin to end), conn.go (what a slow client may do).
+// Read first: gateway.go (the interface to the node), routes.go (the routes), call.go (one request from begin to end),
+// conn.go (timeouts).
 package httpapi

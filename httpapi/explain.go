@@ -74,7 +74,7 @@ func (c *call) explainPlacement() error {
 	if out.Copies == 0 {
 		out.Copies = int(copiesOf(status.GetCluster(), tier))
 	}
-	out.MinCopies = min(int(minCopiesOf(status, tier)), out.Copies) // by the licence there may be no more
+	out.MinCopies = min(int(minCopiesOf(status, tier)), out.Copies) // the licence may allow fewer
 	if req.path != "" {
 		if out.Current, err = c.whereIs(ctx, req, status.GetCluster()); err != nil {
 			return err

@@ -48,8 +48,8 @@ type Gateway interface {
 	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
 	// License returns what the cluster's licence allows.
 	License(ctx context.Context) (*messages.LicenseInfo, error)
-	// InstallLicense installs a signed licence; with ifNewer only one that was issued
-	// after the present one, and kept says that it was not.
+	// InstallLicense installs a signed licence. With ifNewer it must have been issued after the current one; otherwise
+	// kept is true.
 	InstallLicense(ctx context.Context, text string, ifNewer bool) (info *messages.LicenseInfo, kept bool, err error)
 	// Status returns what this node knows of the cluster.
 	Status(ctx context.Context) (*messages.ClusterStatusReply, error)

@@ -11,8 +11,8 @@ import (
 	"tiercel/messages"
 )
 
-// smallFileBytes is up to where a file is read into the response's own buffer,
-// which lives as long as its connection.
+// smallFileBytes is the size of the largest file that is read into the response's own buffer, which lives as long as
+// its connection.
 const smallFileBytes = 16 << 10
 
 // maxResolves bounds how often a read starts over because its version went away.
@@ -146,8 +146,8 @@ func (c *call) fileHeaders(row *messages.FileRow, whole bool) {
 	if whole {
 		h.SetCanonical(headerChecksum, appendChecksum(buf[:0], row.Crc32C))
 	}
-	// Content is a client's, and shares its origin with the dashboard: a browser
-	// must neither guess its type nor run it.
+	// The content comes from a client and shares its origin with the dashboard: a browser must neither guess its type
+	// nor run it.
 	h.SetCanonical(headerNoSniff, valueNoSniff)
 	h.SetCanonical(headerPolicy, valueSandbox)
 	metaHeaders(row, h.Set)

@@ -10,8 +10,8 @@ import (
 // entries and room for what browsers and proxies add.
 const maxHeaderLines = 2 * model.MaxMetaEntries
 
-// headers are the fields of a request that mean something here, as slices of
-// the raw header block; nil when a field was not sent.
+// headers are the fields of a request that the API uses, as slices of the raw header block; nil when a field was not
+// sent.
 type headers struct {
 	contentLength, transferEncoding    []byte
 	contentType, contentRange, expect  []byte
@@ -27,7 +27,7 @@ type headers struct {
 	meta                               []metaField
 }
 
-// metaField is one X-Meta-* header: its name behind the prefix, as sent, and its value.
+// metaField is one X-Meta-* header: its name after the prefix, as sent, and its value.
 type metaField struct{ name, value []byte }
 
 // encoding is the Content-Encoding.
@@ -35,11 +35,9 @@ func (h *headers) encoding() []byte { return h.kept[keptEncoding] }
 
 func (h *headers) reset() { *h = headers{meta: h.meta[:0]} }
 
-// scan reads a raw header block (from behind the request line to the empty line)
-// more strictly than the server below does: a bare LF or CR, a folded line, a
-// space in a name, a control character in a value, or framing that two readers
-// could understand differently is refused, since what one hop lets through
-// another will read as a second request. h keeps slices of raw.
+// scan reads a raw header block (from after the request line to the empty line) more strictly than fasthttp does: a
+// bare LF or CR, a folded line, a space in a name, a control character in a value, or framing that two readers could
+// understand differently is refused. This prevents request smuggling. h keeps slices of raw.
 func (h *headers) scan(raw []byte) error {
 	h.reset()
 	for lines := 0; len(raw) > 0; lines++ {
@@ -90,8 +88,8 @@ func cutField(line []byte) (name, value []byte, err error) {
 	return name, value, nil
 }
 
-// take files one field under its name. Fields that are lists are joined when
-// they come on several lines; the others may come once.
+// take stores one field under its name. Fields that are lists are joined when they come on several lines; the others
+// may come once.
 func (h *headers) take(name, value []byte) error {
 	var buf [32]byte
 	lower := appendLower(buf[:0], name)
@@ -115,7 +113,7 @@ func (h *headers) take(name, value []byte) error {
 	return nil
 }
 
-// slot finds the field a lower-case name belongs to, nil when it means nothing here.
+// slot returns the field for a lower-case header name, or nil if the API does not use it.
 func (h *headers) slot(lower []byte) (field *[]byte, list bool) {
 	switch string(lower) {
 	case "content-length":
@@ -171,8 +169,7 @@ func (h *headers) slot(lower []byte) (field *[]byte, list bool) {
 	return nil, false
 }
 
-// checkFraming refuses every way of saying a body's length that two readers
-// could understand differently.
+// checkFraming refuses requests whose body length is ambiguous.
 func (h *headers) checkFraming() error {
 	if h.transferEncoding != nil {
 		if h.contentLength != nil {
@@ -196,8 +193,8 @@ func (h *headers) checkFraming() error {
 	return nil
 }
 
-// checkVersion takes HTTP/1.1 and HTTP/1.0, which the server below speaks. A hop of
-// HTTP/1.0 does not know chunks and would see a second request in them (RFC 9112, 6.1).
+// checkVersion refuses chunked bodies in HTTP/1.0. An HTTP/1.0 proxy could take the chunks for a second request (RFC
+// 9112, 6.1).
 func (h *headers) checkVersion(protocol []byte) error {
 	if string(protocol) == "HTTP/1.0" && h.transferEncoding != nil {
 		return badHeader("HTTP/1.0 has no Transfer-Encoding; send a Content-Length, or speak HTTP/1.1")

@@ -33,7 +33,7 @@ func newJob(j *messages.JobInfo) api.Job {
 	return a
 }
 
-// percent counts bytes where there are any, else items. What is not done yet is never 100.
+// percent returns a job's progress by bytes, or by items if it has no bytes. Only a finished job has 100.
 func percent(row *messages.JobRow) float64 {
 	done, total := row.GetDoneBytes(), row.GetTotalBytes()
 	if total == 0 {
@@ -64,7 +64,7 @@ func known(seconds float64) *float64 {
 	return &seconds
 }
 
-// moment is nil for a time that has not come.
+// moment converts Unix milliseconds to a timestamp, or returns nil for 0.
 func moment(unixMs int64) *api.Timestamp {
 	if unixMs == 0 {
 		return nil

@@ -18,9 +18,8 @@ const maxJSONBytes = 64 << 10
 // and booleans.
 type object map[string]any
 
-// decodeObject reads a JSON object and nothing after it. A field that is not in
-// known is refused with the nearest that is; so are one given twice, nested
-// values, and text that is not Unicode (a decoder would quietly replace it).
+// decodeObject reads a JSON object and nothing after it. It refuses unknown fields (suggesting the nearest known one),
+// duplicates, nested values and invalid Unicode, which a decoder would silently replace.
 func decodeObject(body []byte, known ...string) (object, error) {
 	dec, err := decoderOf(body)
 	if err != nil {
@@ -143,7 +142,7 @@ func (o object) tier(key string) (model.Tier, error) {
 	if n, ok := o[key].(json.Number); ok {
 		text = string(n)
 	} else if len(text) == 1 {
-		text = "" // a number is written as one
+		text = "" // a number must not be quoted
 	}
 	if t, ok := model.ParseTier(text); ok {
 		return t, nil
@@ -210,7 +209,7 @@ func (c *call) readOptionalObject(known ...string) (object, error) {
 func (c *call) readJSON(parameters ...string) ([]byte, error) {
 	err := c.expectJSON()
 	if err == nil {
-		_, err = strictQuery(c.query, parameters...) // what a JSON body says is not said in the query
+		_, err = strictQuery(c.query, parameters...) // fields of the body are not accepted in the query
 	}
 	if err != nil {
 		return nil, err

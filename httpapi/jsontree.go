@@ -8,8 +8,7 @@ import (
 // maxTreeDepth bounds the nesting of a JSON document.
 const maxTreeDepth = 8
 
-// decodeTree reads one JSON object with what is nested in it, and nothing after it. A
-// field that is given twice is refused, and text that is not Unicode.
+// decodeTree reads exactly one JSON object, which may be nested. It refuses duplicate fields and invalid Unicode.
 func decodeTree(body []byte) (tree, error) {
 	dec, err := decoderOf(body)
 	if err != nil {

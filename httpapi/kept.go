@@ -8,9 +8,9 @@ import (
 	"tiercel/messages"
 )
 
-// keptHeaders are the headers of a PUT that describe its content, beside its Content-Type. GET
-// and HEAD give them back as they were sent. They are stored among the file's metadata, under
-// their name in lower case behind a colon, which no X-Meta-* header can have.
+// keptHeaders are the headers of a PUT that describe its content, beside its Content-Type. GET and HEAD give them back
+// as they were sent. They are stored among the file's metadata, under their name in lower case with a leading colon,
+// which no X-Meta-* header can have.
 var keptHeaders = [...]struct {
 	name string // in lower case
 	list bool   // may be sent on several lines

@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// maxLicenseBytes is more than a licence has; what is wrong with one, its verifier says.
+// maxLicenseBytes is above the real limit, so that the verifier can explain most oversized texts.
 const maxLicenseBytes = 16 << 10
 
 func newLicense(info *messages.LicenseInfo) *api.License {
@@ -92,8 +92,8 @@ func (c *call) installLicense() error {
 	return c.answerValue(wholeLicense(info))
 }
 
-// licensedLess reports whether a file has fewer copies than its tier wants because the
-// licence had no more when its volumes were made.
+// licensedLess reports whether a file has fewer copies than its tier wants because the licence limited them when its
+// volumes were made.
 func (r *receipt) licensedLess() bool {
 	for _, v := range r.volumes {
 		if v.LicensedCopies > 0 && v.LicensedCopies < r.copiesWanted() {

@@ -97,7 +97,7 @@ func (x *linkExchange) read(c *call) (*messages.LinkCall, error) {
 	return asked, messages.DecodeLink(data, asked, x.memory.take)
 }
 
-// reserveAnswer takes the memory for what a call reads in this cluster.
+// reserveAnswer takes the memory for the data that a call reads in this cluster.
 func (x *linkExchange) reserveAnswer(asked *messages.LinkCall) error {
 	switch of := asked.GetQuery().GetOf(); {
 	case asked.GetFetch() != nil, of == messages.LinkQuery_CONTENT,

@@ -221,7 +221,7 @@ func (r linkRequest) await(ctx context.Context, l api.Link, done func(api.Link) 
 		time.Sleep(linkAwaitEvery)
 		status, err := r.links.Status(ctx, r.name)
 		if err != nil {
-			break // an error would invite the caller to switch again, which is back
+			break // after an error the caller might switch again, and so switch back
 		}
 		l = newLink(status)
 	}

@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// listener hands out conns within the limits on connections, and answers those
-// beyond them in the form of every other error.
+// listener enforces the limits on connections. An excess connection gets a normal API error.
 type listener struct {
 	net.Listener
 	limits *Config
@@ -67,8 +66,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// passes reports whether an Accept error is one that time or a closed
-// connection heals.
+// passes reports whether an Accept error is temporary.
 func passes(err error) bool {
 	for _, e := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EINTR} {
 		if errors.Is(err, e) {
@@ -78,7 +76,7 @@ func passes(err error) bool {
 	return false
 }
 
-// admit counts c in, or names the limit that keeps it out.
+// admit registers c, or returns the name of the limit that it exceeds.
 func (l *listener) admit(c net.Conn) (*conn, string) {
 	key := keyOf(c.RemoteAddr())
 	l.mu.Lock()
@@ -104,7 +102,7 @@ func (l *listener) turnAway(c net.Conn, reason string) {
 	select {
 	case l.refusing <- struct{}{}:
 	default:
-		_ = c.Close() // too many to be polite to each
+		_ = c.Close() // too many refusals are under way
 		return
 	}
 	go func() {
@@ -114,7 +112,7 @@ func (l *listener) turnAway(c net.Conn, reason string) {
 		if l.limits.TLS != nil {
 			to = tls.Server(c, l.limits.TLS)
 		}
-		// For reading too: TLS waits for the client's first words.
+		// Set the read deadline, too: TLS waits for the client's hello.
 		if c.SetDeadline(time.Now().Add(l.limits.LingerTimeout)) == nil {
 			if _, err := to.Write(l.refuse()); err == nil {
 				stray.lingerOn(l.limits.LingerTimeout)
@@ -124,7 +122,7 @@ func (l *listener) turnAway(c net.Conn, reason string) {
 	}()
 }
 
-// release counts a closed connection out; one that was never counted in is nothing.
+// release unregisters a closed connection, if it was registered.
 func (l *listener) release(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,21 +179,19 @@ func (l *listener) closed() bool {
 func (l *listener) received(n int) { l.met.bytesIn.Add(float64(n)) }
 func (l *listener) sent(n int)     { l.met.bytesOut.Add(float64(n)) }
 
-// waitsFor reports whether a client that has been silent for so long, in the midst of a body
-// or a response, is waited for any longer.
+// waitsFor reports whether to keep waiting for a client that has stalled within a body or a response.
 func (l *listener) waitsFor(c *conn, silent time.Duration) bool {
 	return silent < l.limits.StallTimeout && !(silent >= l.limits.CrowdedStallTimeout && l.crowded(c))
 }
 
-// tooSlow reports whether a transfer is below the least average rate, once it was waited for
-// longer than the grace. That matters only while others need what it holds.
+// tooSlow reports whether a transfer is below the minimum rate after RateGrace, while the server is crowded.
 func (l *listener) tooSlow(c *conn, t *transfer) bool {
 	return t.waited > l.limits.RateGrace &&
 		float64(t.bytes) < t.waited.Seconds()*float64(l.limits.MinBytesPerSecond) && l.crowded(c)
 }
 
-// crowded reports whether what a connection holds is needed by others: three quarters of the
-// connections, or of those of its address, are open, or the server says so.
+// crowded reports whether resources are short: three quarters of the total or per-address connections are open, or
+// Config.Crowded is true.
 func (l *listener) crowded(c *conn) bool {
 	l.mu.Lock()
 	ofSource := l.sources[c.source]
@@ -217,7 +213,7 @@ func keyOf(a net.Addr) ipKey {
 	return ipKey{addr}
 }
 
-// connOf finds our connection below whatever wraps it.
+// connOf unwraps c to our conn, or returns nil.
 func connOf(c net.Conn) *conn {
 	if secret, ok := c.(*secretConn); ok {
 		c = secret.NetConn()

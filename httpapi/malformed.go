@@ -10,8 +10,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// malformedRequest answers what could not be read as a request. The server
-// closes the connection after it.
+// malformedRequest answers a request that could not be parsed. The server closes the connection after it.
 func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
 	e := unreadable(ctx, err)
 	if e == nil {
@@ -33,7 +32,7 @@ func unreadable(ctx *fasthttp.RequestCtx, err error) *model.Error {
 	case e.Code != model.CodeDeadlineExceeded:
 		own.linger.Store(true)
 	case neverAsked(ctx.Conn()):
-		_ = own.Close() // before the server below writes an answer
+		_ = own.Close() // before fasthttp writes an answer
 		return nil
 	}
 	return e
@@ -49,7 +48,7 @@ func neverAsked(c net.Conn) bool {
 	return own != nil && !own.sawBytes.Load()
 }
 
-// protocolError is the answer to an error of the server below.
+// protocolError converts an error of fasthttp to an API error.
 func protocolError(err error) *model.Error {
 	const op = "read request"
 	var small *fasthttp.ErrSmallBuffer
@@ -63,9 +62,8 @@ func protocolError(err error) *model.Error {
 	return model.Errorf(model.CodeInvalidArgument, op, "%s; nothing was stored", malformation(err.Error()))
 }
 
-// malformations tell what the server below means. Most of its errors have no type, so they
-// are known by their text; a raw request for each is in the test, which fails when a new
-// release words one otherwise. What was sent is not repeated: it may be half of a secret.
+// malformations translates fasthttp's errors. Most have no type, so they are matched by text; a test fails if a new
+// release changes one. The client's input is never quoted, because it may hold a secret.
 var malformations = []worded{
 	{"missing required host header", "the Host header is missing or empty; HTTP/1.1 needs one"},
 	{"too many host headers", "the Host header is given more than once"},
@@ -85,7 +83,7 @@ var malformations = []worded{
 	{"requesturi cannot be empty", "the request line has no target; write METHOD TARGET HTTP/1.1"},
 	{"invalid request uri", "the request target has a control character, or is not one that this method takes"},
 	{"unexpected EOF", "the body ended before its declared length"},
-	// Behind the others: it is what is left when the bytes end before the headers do.
+	// This must be last, because other texts contain it.
 	{"EOF", "the request ended before its headers did; an empty line, CR LF, is their end"},
 }
 
@@ -98,7 +96,7 @@ func malformation(text string) string {
 
 type worded struct{ text, means string }
 
-// brokenBodies are the same for the framing of a body.
+// brokenBodies translates errors in the framing of a body.
 var brokenBodies = []worded{
 	{errFraming.Error(), "its framing is many times its content"},
 	{"empty hex number", "a chunk does not begin with its size, in hexadecimal"},
@@ -108,7 +106,7 @@ var brokenBodies = []worded{
 	{"error when reading response headers", "a line behind the last chunk is no header"},
 }
 
-// brokenBody begins with a colon, or is empty when nothing is known.
+// brokenBody returns ": " and an explanation of err, or "".
 func brokenBody(err error) string {
 	if means := meaning(err.Error(), brokenBodies); means != "" {
 		return ": " + means
@@ -117,7 +115,7 @@ func brokenBody(err error) string {
 }
 
 func meaning(text string, of []worded) string {
-	// What the client sent comes in quotes, and could read like any of them.
+	// Ignore the quoted client input, which could match any entry.
 	said, _, _ := strings.Cut(text, `"`)
 	for _, m := range of {
 		if strings.Contains(said, m.text) {

@@ -8,35 +8,33 @@ import (
 	"tiercel/internal/credit"
 )
 
-// memory bounds what all batches together hold here: what is being decoded, and the answers
-// that their clients have not read yet. Contents on their way are under the credit of the
-// gateway. Nobody waits for it while holding some: a batch that finds none ends where it is.
+// memory limits the bytes that all batches hold for decoding and for unread answers. File content counts against the
+// gateway's credit instead. A batch never waits for this memory; if none is free, the batch ends early.
 type memory struct {
-	name    string // what it is, for people
+	name    string // for error messages
 	credit  *credit.Credit
 	held    atomic.Int64
-	refused atomic.Int64 // when a batch last found none, in unix nanoseconds
+	refused atomic.Int64 // time of the last refusal, in Unix nanoseconds
 }
 
-// shortFor is how long memory counts as short after a batch found none: longer than clients
-// wait before they try again.
+// shortFor is how long memory counts as short after a refusal: longer than clients wait before they try again.
 const shortFor = 10 * time.Second
 
-// short reports whether a batch found none lately.
+// short reports whether memory was refused within shortFor.
 func (m *memory) short() bool { return time.Now().UnixNano()-m.refused.Load() < int64(shortFor) }
 
-// share is what one request holds of it.
+// share is the memory that one request holds.
 type share struct {
 	of   *memory
 	part credit.Part // that the request may use beside the shared one
 	held [credit.Shared + 1]int64
 }
 
-// reservedEach bounds what one request holds of a reserve. It is enough to decode and to answer
-// nearly every batch for which there is a reserve.
+// reservedEach bounds one request's part of a reserve. It is enough to decode and to answer nearly every batch for
+// which there is a reserve.
 const reservedEach = 512 << 10
 
-// take adds bytes to the share; overloaded when there are none.
+// take adds bytes to the share, or returns overloaded.
 func (s *share) take(bytes int64) error {
 	part := s.part
 	if s.held[part]+bytes > reservedEach {

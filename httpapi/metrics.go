@@ -52,7 +52,7 @@ func newMetrics(reg *prometheus.Registry) *httpMetrics {
 	return m
 }
 
-// gauges registers what is counted elsewhere and read on demand.
+// gauges registers gauges that are read on demand.
 func (m *httpMetrics) gauges(reg *prometheus.Registry, inFlight, connections func() float64) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{

@@ -111,8 +111,7 @@ func (c *call) copyFile() error {
 	return c.answerReceipt(r.to, reply)
 }
 
-// retierFiles answers POST /retier: 200 with what was moved. next is the path
-// that is still to be done when the time ran out: ask again.
+// retierFiles answers POST /retier: 200 with the counts. If the time ran out, next says where to continue.
 func (c *call) retierFiles() error {
 	req, err := c.readRetier()
 	if err == nil {

@@ -11,15 +11,15 @@ import (
 	"tiercel/messages"
 )
 
-// roleUnknown is a worker's while there is no master to ask.
+// roleUnknown is the role of every worker while there is no master.
 const roleUnknown = "unknown"
 
 // masterPatience bounds how long a request that changes nothing waits for a master, if this node knows of none. An
 // election takes less.
 const masterPatience = time.Second
 
-// askMaster asks the master something that changes nothing. While there is none that
-// is answered soon, with no_master and the reason.
+// askMaster sends a read-only request to the master. If there is no master, it fails quickly with no_master and the
+// reason.
 func askMaster[R any](c *call, ask func(context.Context) (R, error)) (R, error) {
 	ready, why := c.s.gw.Ready()
 	patience := c.s.cfg.RequestTimeout
@@ -59,14 +59,13 @@ func (c *call) lastKnown(err error) (*messages.ClusterStatusReply, error) {
 	return status, nil
 }
 
-// notKnownHere is the answer about something that this node's catalog lacks, while there is no
-// master, with the reason for that. It may exist, so the answer is not not_found.
+// notKnownHere returns no_master for an item that the local catalog lacks. The catalog may be stale, so not_found could
+// be wrong.
 func notKnownHere(what string, noMaster error) error {
 	return model.Errorf(model.CodeNoMaster, "ask the master", "this node knows of no %s, and cannot ask: %s", what, messageOf(noMaster))
 }
 
-// workers asks the master for all workers, or for the one named; while there is none
-// the catalog of this node says what it last knew of them.
+// workers asks the master for all workers, or for the one named. Without a master, it uses the local catalog.
 func (c *call) workers(id string) (*messages.ListWorkersReply, error) {
 	reply, err := lookUp[*messages.ListWorkersReply](c, &messages.ListWorkers{Node: id})
 	if err == nil {
@@ -98,7 +97,7 @@ func (c *call) workers(id string) (*messages.ListWorkersReply, error) {
 	return last, nil
 }
 
-// jobs is the same for jobs: all of a kind, or the one with an id.
+// jobs is like workers, for all jobs of a kind or the one with an id.
 func (c *call) jobs(id uint64, kind messages.JobKind) (reply *messages.ListJobsReply, unchecked bool, err error) {
 	reply, err = lookUp[*messages.ListJobsReply](c, &messages.ListJobs{Id: id, Kind: kind})
 	if err == nil {
@@ -121,7 +120,7 @@ func (c *call) jobs(id uint64, kind messages.JobKind) (reply *messages.ListJobsR
 	return last, true, nil
 }
 
-// forgetMaster takes back what an answer says of a master that does not serve.
+// forgetMaster replaces the master in a no_master status with a warning.
 func forgetMaster(a *api.ClusterStatus) {
 	if a.State != "no_master" || a.Master == nil {
 		return

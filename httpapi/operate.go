@@ -72,8 +72,8 @@ func (c *call) startDrain() error {
 	return c.answerStarted(fasthttp.StatusAccepted, dryRun, reply)
 }
 
-// cancelDrain answers DELETE /cluster/workers/{id}/drain: 200 with the job as it is
-// then, or 204 when nothing remembers one.
+// cancelDrain answers DELETE /cluster/workers/{id}/drain: 200 with the job as it is then, or 204 when there is no
+// record of a job.
 func (c *call) cancelDrain() error {
 	id, err := c.workerID()
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	_ "embed"
 )
 
-// openAPIDocument says in OpenAPI 3.1 what docs/api.md says; a test holds it to the routes.
+// openAPIDocument describes the API in OpenAPI 3.1. A test compares it with the routes.
 //
 //go:embed openapi.json
 var openAPIDocument []byte

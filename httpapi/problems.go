@@ -26,12 +26,12 @@ func (p *problems) add(key, format string, args ...any) {
 	p.list = append(p.list, problem{clip(key), fmt.Sprintf(format, args...)})
 }
 
-// has reports whether one with a key was found.
+// has reports whether key has a problem.
 func (p *problems) has(key string) bool {
 	return slices.ContainsFunc(p.list, func(q problem) bool { return q.key == key })
 }
 
-// err is nil when there are none; details name each field.
+// err returns all problems as one error with a detail for each field, or nil.
 func (p *problems) err(op string) error {
 	if len(p.list) == 0 {
 		return nil
@@ -135,7 +135,7 @@ func (p *problems) patterns(key string, value any, check func(string) string) []
 	return out
 }
 
-// shown is a value as a message quotes it.
+// shown formats a value for an error message.
 func shown(value any) string {
 	switch v := value.(type) {
 	case tree:

@@ -41,7 +41,7 @@ func (c *call) putFile() error {
 	return c.answerReceipt(req.Path, reply)
 }
 
-// expectPut judges a PUT before its body.
+// expectPut validates a PUT before its body is sent.
 func (c *call) expectPut() error {
 	req, cond, err := c.readPut()
 	if err != nil {
@@ -52,9 +52,8 @@ func (c *call) expectPut() error {
 	return cond.foresee(ctx, c.s.gw, req)
 }
 
-// putTime is how long a PUT may take: what its body takes at the slowest rate, a pause, and
-// the gateway's own time. An undeclared length is taken for the longest; its progress is
-// watched all the same.
+// putTime returns the deadline of a PUT: the time for its body at the minimum rate, one pause, and the gateway's own
+// time. An unknown length counts as the maximum; stall limits still apply.
 func (c *call) putTime(size int64) time.Duration {
 	if size < 0 {
 		size = model.MaxContentBytes
@@ -64,8 +63,7 @@ func (c *call) putTime(size int64) time.Duration {
 	return time.Duration(min(seconds, longest))*time.Second + c.s.cfg.RateGrace + c.s.cfg.StallTimeout + c.s.cfg.RequestTimeout
 }
 
-// readPut makes a PutRequest of everything but the body and the conditions, and refuses what
-// can be refused before the body.
+// readPut validates the path and headers of a PUT. It returns the request without its body, and the conditions.
 func (c *call) readPut() (req *model.PutRequest, cond writeConditions, err error) {
 	req = &model.PutRequest{}
 	if _, err = strictQuery(c.query); err != nil {
@@ -86,7 +84,7 @@ func (c *call) readPut() (req *model.PutRequest, cond writeConditions, err error
 	return req, cond, c.readAttributes(req)
 }
 
-// readAttributes reads what the headers say of the file and its content.
+// readAttributes reads the file's attributes from the headers.
 func (c *call) readAttributes(req *model.PutRequest) (err error) {
 	if req.Tier, err = readTier(c.h.tier); err != nil {
 		return err
@@ -131,8 +129,8 @@ func readFileType(contentType []byte) (string, error) {
 	return readContentType(contentType)
 }
 
-// readContent reads what the headers say of the body, and refuses a part of a file: stored
-// as it comes it would be read back as something else.
+// readContent reads the digests of the body. It refuses Content-Range, because a part would be stored as the whole
+// file.
 func (c *call) readContent() (err error) {
 	if c.h.contentRange != nil {
 		return badHeader("Content-Range is not supported here; send the whole content")
@@ -165,7 +163,7 @@ func (c *call) bodySize() (int64, error) {
 	return n, nil
 }
 
-// putError is the refusal in a reply, wherever it stands.
+// putError returns err, or else the error in the reply or its result.
 func putError(reply *messages.PutReply, err error) error {
 	const op = "put"
 	switch {

@@ -50,8 +50,7 @@ func decodeParameter(raw []byte) (string, bool) {
 	return string(out), utf8.Valid(out)
 }
 
-// strictQuery decodes a raw query and refuses what is not in known, naming the
-// nearest that is, and what is given twice.
+// strictQuery decodes a raw query. It refuses duplicate keys, and unknown keys with a suggestion.
 func strictQuery(raw []byte, known ...string) (map[string]string, error) {
 	params, err := parseQuery(raw)
 	if err != nil || len(params) == 0 {
@@ -95,8 +94,7 @@ func hasFlag(raw []byte, name string) (bool, error) {
 	return false, nil
 }
 
-// suggest ends a refusal of an unknown name: with the nearest known one if it is
-// near, and with all of them otherwise.
+// suggest returns the hint for an unknown name: a similar known name, or else all known names.
 func suggest(name string, known []string) string {
 	if len(known) == 0 {
 		return "; none are taken here"
@@ -152,7 +150,7 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// clip shortens what a client sent so that a message can quote it.
+// clip shortens client input so that a message can quote it.
 func clip(s string) string {
 	if len(s) > 64 {
 		return strings.ToValidUTF8(s[:64], "") + "…"

@@ -4,5 +4,5 @@ package httpapi
 
 import "net"
 
-// queued is known on Linux only: elsewhere a write that gets on is the only progress.
+// queued is known only on Linux. Elsewhere, only written bytes count as progress.
 func queued(net.Conn) int { return noProgress }

@@ -36,7 +36,7 @@ func (c *call) listQuotas() error {
 			return err
 		}
 	}
-	if !c.who.Cluster() { // its own only; of others it learns nothing, not even that they are there
+	if !c.who.Cluster() { // a tenant's token must not learn whether other tenants exist
 		if tenant, err = c.who.TenantFor(tenant); err != nil {
 			return c.refuse(err, "not_found")
 		}
@@ -67,7 +67,7 @@ func (c *call) listQuotas() error {
 	return c.answerValue(out)
 }
 
-// changeQuota answers POST /quotas: 200 with how the tenant stands then.
+// changeQuota answers POST /quotas: 200 with the tenant's limit and usage.
 func (c *call) changeQuota() error {
 	if _, err := strictQuery(c.query); err != nil {
 		return err
@@ -91,9 +91,8 @@ func (c *call) changeQuota() error {
 	return c.answerValue(newQuota(reply.GetQuota()))
 }
 
-// decodeQuota reads a tenant and its limit, nil for none. Both must be given: a limit
-// that was left out by mistake must not take one away. All that is wrong is in the one
-// error.
+// decodeQuota reads a tenant and its limit, nil for none. Both must be given: a limit that was left out by mistake must
+// not take one away. The error lists all problems.
 func decodeQuota(obj object) (tenant string, limit *int64, err error) {
 	p := &problems{}
 	tenant, isText := obj["tenant"].(string)

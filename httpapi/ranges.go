@@ -13,8 +13,7 @@ import (
 const (
 	// maxRanges bounds the ranges of one request.
 	maxRanges = 100
-	// rangeGapBytes is about what the header of one part costs: ranges nearer
-	// than that, once some overlap, are sent as one.
+	// rangeGapBytes is about the size of one part's header. When ranges are coalesced, smaller gaps are filled.
 	rangeGapBytes = 80
 )
 
@@ -23,11 +22,9 @@ type span struct{ from, to int64 }
 
 func (s span) bytes() int64 { return s.to - s.from }
 
-// parseRange reads a Range header against a file of size bytes. No spans and no
-// error: the whole file is to be sent (no header, another unit than bytes, or an
-// empty file, for which clients that always ask for a range mean all of it).
-// A malformed header is invalid_argument, though RFC 9110 would ignore it and send
-// the whole file. No range within the file is range_not_satisfiable.
+// parseRange reads a Range header against a file of size bytes. It returns no spans if the whole file should be sent:
+// there is no header, the unit is not bytes, or the file is empty. A malformed header is invalid_argument, though RFC
+// 9110 would ignore it and send the whole file. No range within the file is range_not_satisfiable.
 func parseRange(value []byte, size int64) ([]span, error) {
 	unit, list, found := bytes.Cut(value, []byte("="))
 	if value == nil || found && isToken(unit) && !equalFold(unit, "bytes") {
@@ -96,7 +93,7 @@ func parseRangeSpec(spec []byte, size int64) (s span, within, ok bool) {
 	return span{from, to}, from < size, true
 }
 
-// parseOffset reads decimal digits; more than an int64 holds is the largest one.
+// parseOffset reads decimal digits, and saturates at the largest int64.
 func parseOffset(s []byte) (int64, bool) {
 	if len(s) == 0 {
 		return 0, false

@@ -41,8 +41,7 @@ func (r *receipt) copiesWanted() uint32 {
 	return copiesWanted(model.Tier(r.row.Tier), r.factor)
 }
 
-// replica is one worker's copy of a file. A file in several volumes is durable
-// or in sync at a worker that is so in each volume.
+// replica is one worker's copy of a file. For a file in several volumes, durable and inSync must hold in each.
 type replica struct {
 	worker          string
 	volumes         int

@@ -31,7 +31,7 @@ func listVisible(ctx context.Context, gw Gateway, req *messages.List) (*messages
 	if hidden == 0 || page.Next == "" {
 		return visible, nil
 	}
-	// Fill the page with the entries behind the directory.
+	// Fill the page with the entries after the directory.
 	req.After, req.Limit = max(page.Next, model.RecordsDir+string(utf8.MaxRune)), uint32(hidden)
 	req.AfterVersion, req.AtUnixUs = page.NextVersion, page.AtUnixUs
 	rest, err := listVisible(ctx, gw, req)

@@ -20,7 +20,7 @@ type route struct {
 	method, pattern string
 	needs           need              // what the caller must have
 	serve           func(*call) error // answers a request
-	expect          func(*call) error // judges a request that waits for 100 Continue; nil: it may go on
+	expect          func(*call) error // validates a request before 100 Continue; may be nil
 	limited         bool              // counts against MaxRequests: all but the probes
 	metrics         *routeMetrics
 }
@@ -32,8 +32,8 @@ type declaration struct {
 	serve, expect func(*call) error // as in route
 }
 
-// storageRoutes lists what is served below basePath. The OpenAPI document says the same, and a test compares the two.
-// The router wants /files before /files/{path:*}.
+// storageRoutes lists the routes below basePath. The OpenAPI document says the same, and a test compares the two. The
+// router wants /files before /files/{path:*}.
 func storageRoutes() []declaration {
 	json := (*call).expectJSON
 	return []declaration{
@@ -70,7 +70,7 @@ func storageRoutes() []declaration {
 		{"POST", "/cluster/jobs/{id}/resume", needManage, (*call).resumeJob, nil},
 		{"POST", "/cluster/jobs/{id}/cancel", needManage, (*call).cancelJob, nil},
 		{"GET", "/cluster/replication", needWatch, (*call).showReplication, nil},
-		{"GET", "/cluster/replication/files", needManage, (*call).listAffected, nil}, // it names what all tenants have
+		{"GET", "/cluster/replication/files", needManage, (*call).listAffected, nil}, // it lists files of all tenants
 		{"GET", "/cluster/placement/explain", needRead, (*call).explainPlacement, nil},
 		{"GET", "/cluster/config", needWatch, (*call).showConfig, nil},
 		{"PUT", "/cluster/config", needManage, (*call).changeConfig, json},
@@ -97,8 +97,8 @@ func storageRoutes() []declaration {
 	}
 }
 
-// otherRoutes lists what is served elsewhere. The probes are open, because load balancers and service managers have no
-// token. So is the page of the dashboard, which holds nothing of the cluster: it asks /cluster/status with the token
+// otherRoutes lists the routes outside basePath. The probes are open, because load balancers and service managers have
+// no token. So is the page of the dashboard, which holds nothing of the cluster: it asks /cluster/status with the token
 // that it is given. Metrics sum up all tenants, so they want a token that is bound to the cluster.
 func (s *Server) otherRoutes() []declaration {
 	return []declaration{
@@ -151,7 +151,7 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 	return r.Handler
 }
 
-// stray is a route for requests that have none.
+// stray returns the route for unmatched requests.
 func (s *Server) stray(serve func(*call) error) *route {
 	return &route{method: "any", pattern: "unknown", serve: serve, metrics: s.met.route("unknown", "any"), needs: needToken}
 }

@@ -9,9 +9,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// secretListener speaks TLS above our own connections, so that their patience is about
-// bytes on the wire: a slow client is let be while its records make progress, and a
-// deadline that passes within a record does not break the connection.
+// secretListener runs TLS on top of our connections, so that timeouts count bytes on the wire. A slow client then stays
+// connected while a TLS record makes progress.
 type secretListener struct {
 	*listener
 	s *Server
@@ -50,7 +49,7 @@ func (c *secretConn) Handshake() error {
 	}
 	e := model.Errorf(model.CodeInvalidArgument, "begin TLS", "this server speaks TLS; use https://")
 	if header.Conn.SetWriteDeadline(time.Now().Add(c.s.cfg.LingerTimeout)) == nil {
-		_, _ = header.Conn.Write(c.s.wholeAnswer("400 Bad Request", e)) // it is hung up on in any case
+		_, _ = header.Conn.Write(c.s.wholeAnswer("400 Bad Request", e)) // the connection is closed in any case
 	}
 	if own := connOf(c); own != nil {
 		own.linger.Store(true)

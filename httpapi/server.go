@@ -84,7 +84,7 @@ func New(cfg Config, gw Gateway) *Server {
 		ReadTimeout:        s.cfg.HeaderTimeout,
 		IdleTimeout:        s.cfg.IdleTimeout,
 		MaxRequestsPerConn: s.cfg.MaxRequestsPerConnection,
-		Concurrency:        2*s.cfg.MaxConnections + 16, // our listener refuses first, in our form
+		Concurrency:        2*s.cfg.MaxConnections + 16, // our listener refuses first, with an API error
 
 		NoDefaultContentType:  true,
 		CloseOnShutdown:       true,
@@ -141,7 +141,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	defer s.cancel()
 	var err error
 	for _, l := range listeners {
-		err = errors.Join(err, l.Close()) // one that Serve is only about to serve, too
+		err = errors.Join(err, l.Close()) // including one that Serve has not started on yet
 		l.closeConns(false)
 	}
 	for _, other := range append(others, s.http) {
@@ -166,11 +166,10 @@ func (s *Server) connections() (n int64) {
 	return n
 }
 
-// expect judges a request that waits for 100 Continue, so that a refusal comes
-// before its body. It returns the status, which is 100 to go on. The server
-// sends the response that is set here with it.
+// expect validates a request that waits for 100 Continue, so that a refusal comes before its body. It returns the
+// status, which is 100 to go on. The server sends the response that is set here with it.
 func (s *Server) expect(ctx *fasthttp.RequestCtx) (status int) {
-	status = fasthttp.StatusInternalServerError // should what follows panic
+	status = fasthttp.StatusInternalServerError // in case of a panic
 	rt := s.routeOf(string(ctx.Method()), ctx.URI().PathOriginal())
 	c := s.begin(ctx, rt)
 	defer c.end()
@@ -193,7 +192,7 @@ func (s *Server) refusedConnection() []byte {
 	return s.wholeAnswer("429 Too Many Requests\r\nRetry-After: "+retryAfterSeconds(e), e)
 }
 
-// wholeAnswer is an error on the wire, for connections that never become requests.
+// wholeAnswer returns a complete HTTP error response, for a connection that is refused before any request.
 func (s *Server) wholeAnswer(status string, e *model.Error) []byte {
 	id := s.appendRequestID(nil)
 	body := appendError(nil, e, id)
@@ -204,8 +203,8 @@ func (s *Server) wholeAnswer(status string, e *model.Error) []byte {
 	return append(append(out, "\r\n\r\n"...), body...)
 }
 
-// serverLog takes the few words of the server below as debug: what matters of
-// them reaches a client, a metric or our own log. They quote what was sent.
+// serverLog logs fasthttp's messages at debug level, since important errors are reported elsewhere. They quote client
+// input, so tokens are masked.
 type serverLog struct{ to *slog.Logger }
 
 func (l serverLog) Printf(format string, args ...any) {

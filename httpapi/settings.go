@@ -18,13 +18,13 @@ import (
 
 const (
 	keyAutomatic = "rebalance.automatic"
-	// maxNestedShown bounds what a refusal repeats of a value.
+	// maxNestedShown limits the length of a value quoted in an error.
 	maxNestedShown = 200
 	// keyWithoutEffect is a field of the answer that is no setting. A change may have it, and it is ignored there.
 	keyWithoutEffect = "without_effect"
 )
 
-// insteadOfZero says what to do instead of setting a share to 0 that cannot be.
+// insteadOfZero has hints for shares that must not be 0.
 var insteadOfZero = map[string]string{
 	"rebalance.spread": "; to have no rebalance start by itself set " + keyAutomatic + " to false",
 }
@@ -58,9 +58,8 @@ func withoutEffect(s *messages.Settings, info *messages.LicenseInfo) (out []api.
 	return out
 }
 
-// decodePatch lays a JSON merge patch (RFC 7396) over settings, and returns the keys that
-// it names, too. Nothing can be taken away, so null is refused. Where there are none yet
-// (old is nil) all must be given. All that is wrong is in the one error.
+// decodePatch applies a JSON merge patch (RFC 7396) to the settings, and also returns the keys that it sets. It refuses
+// null, because no setting can be removed. If old is nil, all settings must be given. The error lists all problems.
 func decodePatch(body []byte, old *messages.Settings) (*messages.Settings, []string, error) {
 	patch, err := decodeTree(body)
 	if err != nil {
@@ -164,7 +163,7 @@ func settingKeys() (keys []string) {
 	return keys
 }
 
-// judgeSettings checks settings that must fit each other. It passes over those that are wrong by themselves.
+// judgeSettings checks settings that must fit each other. It skips settings that are already invalid.
 func judgeSettings(p *problems, s *messages.Settings) {
 	wrong := func(prefix string) bool {
 		for _, q := range p.list {
@@ -237,7 +236,7 @@ func (c *call) changeConfig() error {
 	if err != nil {
 		return err
 	}
-	// The version that was read: what the patch was laid over must still be there.
+	// Require the version that the patch was applied to.
 	reply, err := ask[*messages.ChangeClusterReply](ctx, c.s.gw, &messages.ChangeSettings{
 		Settings: s, IfVersion: old.GetVersion(), AutoRebalanceAsked: s.AutoRebalance && contains(given, keyAutomatic),
 	})
@@ -250,8 +249,8 @@ func (c *call) changeConfig() error {
 	return c.answerConfig(s, status.License)
 }
 
-// clusterToChange returns the cluster's state for a change that is laid over it. What a
-// node knew last is refused: the change would take back what others changed since.
+// clusterToChange returns the state on which to base a change. It refuses a state that may be stale, because the change
+// could undo newer ones.
 func (c *call) clusterToChange(ctx context.Context) (*messages.ClusterStatusReply, error) {
 	status, err := c.s.gw.Cluster(ctx)
 	if err == nil && status.Unchecked {

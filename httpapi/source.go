@@ -22,13 +22,11 @@ type source struct {
 // errVersionGone means that the path has another version now.
 var errVersionGone = errors.New("the version was replaced while it was read")
 
-// alignBytes is what pieces of an extent are aligned to, so that the blocks a
-// piece is verified by are rarely read twice.
+// alignBytes aligns the pieces of an extent, so that checksum blocks are rarely read twice.
 const alignBytes = 1 << 20
 
-// read appends to dst content from offset on: up to limit bytes, not beyond to,
-// and within one extent, so at least one byte. A volume that was dropped by
-// compaction is met as not_found; the version is then resolved once more.
+// read appends to dst content from offset on: up to limit bytes, not beyond to, and within one extent, so at least one
+// byte. A volume that was dropped by compaction gives not_found; the version is then resolved once more.
 func (f *source) read(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
 	if f.extents == nil {
 		if err := f.resolve(ctx); err != nil {

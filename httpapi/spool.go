@@ -16,7 +16,7 @@ const (
 	// spoolMemory is how much of a long answer stays in memory; the rest goes into a file, whose compression takes more
 	// memory than this. It holds the answer to a thousand files.
 	spoolMemory = 640 << 10
-	// spoolCoding is about what it takes to compress that file and to read it.
+	// spoolCoding is about the memory needed to compress that file and to read it.
 	spoolCoding = 2 << 20
 )
 
@@ -101,7 +101,7 @@ func (s *spool) fail(err error) {
 	}
 }
 
-// settle ends the additions. It returns an error if only the start of the answer is left.
+// settle finishes writing. It returns an error if the part in the file is lost.
 func (s *spool) settle() error {
 	if s.file == nil || s.lost != nil {
 		return s.lost
@@ -119,7 +119,7 @@ func (s *spool) settle() error {
 	return s.lost
 }
 
-// reader returns what is left after settle, and end behind it.
+// reader returns the spooled answer followed by end. Call settle first.
 func (s *spool) reader(end []byte) (r io.Reader, size int64) {
 	size = int64(len(s.start.data) + len(end))
 	if s.decoder == nil {
@@ -134,7 +134,7 @@ func (s *spool) close() {
 		s.decoder.Close()
 	}
 	if s.file != nil {
-		_ = s.file.Close() // it has no name: nothing is left of it
+		_ = s.file.Close() // the file is unlinked, so this frees it
 	}
 	s.start.data, s.file, s.encoder, s.decoder = nil, nil, nil, nil
 	s.memory.close()

@@ -6,8 +6,7 @@ import (
 	"tiercel/messages"
 )
 
-// clusterStatus answers GET /cluster/status. While the cluster has no master, or
-// does not answer, that is what it says.
+// clusterStatus answers GET /cluster/status. A missing or silent master is reported in the status.
 func (c *call) clusterStatus() error {
 	if _, err := strictQuery(c.query); err != nil {
 		return err
@@ -114,7 +113,7 @@ func workersOf(r *messages.ClusterStatusReply) *api.StatusWorkers {
 	return w
 }
 
-// judgeStatus makes the state say that workers are missing.
+// judgeStatus sets the state to degraded if a worker is not healthy.
 func judgeStatus(a *api.ClusterStatus) {
 	if a.State == "healthy" && a.Workers != nil && *a.Workers.Healthy < a.Workers.Total {
 		a.State = "degraded"

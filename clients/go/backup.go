@@ -9,7 +9,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Backup is what the headers of a backup say.
+// Backup describes a backup, from the response headers.
 type Backup struct {
 	Index, Generation uint64
 	ClusterID         string

@@ -13,5 +13,5 @@ func encodeChecksum(crc uint32) string {
 	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc))
 }
 
-// UpdateChecksum extends the crc32c of what came before p by p.
+// UpdateChecksum returns crc updated with the bytes of p.
 func UpdateChecksum(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }

@@ -17,36 +17,35 @@ import (
 const (
 	basePath = "/api/v1/storage"
 
-	// expectContinueBytes: from this size on the server may refuse by the headers
-	// alone, before the body is sent.
+	// expectContinueBytes is the body size from which requests use Expect: 100-continue, so that the server can refuse
+	// before the body is sent.
 	expectContinueBytes = 8 << 20
 	copyBufferBytes     = 256 << 10
 	maxAnswerBytes      = 16 << 20 // of JSON; a page of 1,000 files has well under 2 MiB
 )
 
-// Options says where the server is and how patient to be.
+// Options configures a Client.
 type Options struct {
 	Server string // http://host:port, or host:port; several nodes of one cluster with commas between
-	Learn  bool   // go on with other nodes of the cluster, too, when those named fail
+	Learn  bool   // discover the cluster's other nodes and fail over to them
 	Tenant string // empty: the server's default
 	Token  string // bearer token; empty: none
-	// Authorities are whose certificates the server may show; nil: those of the system.
+	// Authorities verifies the server's certificate; nil means the system's roots.
 	Authorities *x509.CertPool
 	Certificate *tls.Certificate // of this client, for servers that ask; nil: none
 	Timeout     time.Duration    // see the package comment; zero: DefaultTimeout
 	Conns       int              // connections kept for reuse; zero: 16
-	// OnRetry hears of each attempt that failed and will be repeated after wait.
-	// It may be called concurrently.
+	// OnRetry is called for each attempt that failed and will be repeated after wait. It may be called concurrently.
 	OnRetry func(err error, wait time.Duration)
 	// BackOff is the first pause between attempts; zero: 100 ms.
 	BackOff   time.Duration
 	UserAgent string // empty: "tiercel-go"
-	// Words replaces words in the messages of errors. They name the fields of Options, and what
-	// the HTTP API calls things, which the users of a program may know by other names; nil: none.
+	// Words, if not nil, replaces terms in error messages. A program can use it to name its own flags instead of the
+	// fields of Options or the terms of the HTTP API.
 	Words *strings.Replacer
 }
 
-// DefaultTimeout is how long a call without progress is kept up.
+// DefaultTimeout is how long a call may go without progress.
 const DefaultTimeout = time.Minute
 
 // Client is safe for concurrent use.
@@ -130,7 +129,7 @@ func New(o Options) (*Client, error) {
 	}, nil
 }
 
-// Server is the address the client speaks to.
+// Server returns the address of the server in use.
 func (c *Client) Server() string { return c.servers.now().String() }
 
 // Close drops idle connections.
@@ -139,7 +138,7 @@ func (c *Client) Close() {
 	c.http.CloseIdleConnections()
 }
 
-// checkToken refuses what no request could carry. Whether it is one, the server says.
+// checkToken refuses characters that cannot be sent in a header. Only the server can validate the token.
 func checkToken(token string, words *strings.Replacer) error {
 	for i := range len(token) {
 		if token[i] <= ' ' || token[i] > '~' {
@@ -150,7 +149,7 @@ func checkToken(token string, words *strings.Replacer) error {
 	return nil
 }
 
-// errorf is model.Errorf in the words of Options.
+// errorf is model.Errorf with Options.Words applied.
 func (c *Client) errorf(code model.Code, op, format string, args ...any) *model.Error {
 	return model.Errorf(code, op, c.words.Replace(format), args...)
 }
@@ -184,7 +183,7 @@ type call struct {
 	// body makes the content afresh for each attempt; nil: none.
 	body   func() (io.Reader, error)
 	length int64    // of the body; -1: unknown
-	server *url.URL // that the newest attempt went to
+	server *url.URL // target of the last attempt
 }
 
 // send makes one attempt. The answer's body is open unless err is set; a
@@ -239,8 +238,7 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	return resp, nil
 }
 
-// escapePath percent-encodes every byte but unreserved ones and slashes, so
-// that what arrives is byte for byte what was meant.
+// escapePath percent-encodes every byte but unreserved ones and slashes, so that the path arrives unchanged.
 func escapePath(path string) string {
 	const hex = "0123456789ABCDEF"
 	var b strings.Builder

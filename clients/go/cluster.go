@@ -9,7 +9,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// Status returns how the cluster is. It answers while parts of the cluster are down.
+// Status returns the state of the cluster. It answers while parts of the cluster are down.
 func (c *Client) Status(ctx context.Context) (api.ClusterStatus, error) {
 	return get[api.ClusterStatus](ctx, c, "status", "/cluster/status", nil)
 }
@@ -58,13 +58,13 @@ func (c *Client) ReleaseBrake(ctx context.Context) error {
 	return err
 }
 
-// Replication returns how far copies are from what their tiers want.
+// Replication returns the missing copies and the lag of each tier.
 func (c *Client) Replication(ctx context.Context) (api.Replication, error) {
 	return get[api.Replication](ctx, c, "replication", "/cluster/replication", nil)
 }
 
-// Affected returns a page of the files with content that cannot be read: of one tenant
-// unless that is empty, in one state unless that is; cursor is empty at first.
+// Affected returns a page of the files that cannot be read. tenant and state filter them unless empty. cursor is empty
+// for the first page.
 func (c *Client) Affected(ctx context.Context, tenant, state, cursor string) (api.AffectedFileList, error) {
 	return get[api.AffectedFileList](ctx, c, "replication files", "/cluster/replication/files", given("tenant", tenant, "state", state, "cursor", cursor))
 }

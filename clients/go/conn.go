@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// answerGrace is how long a connection that takes no more of a body is listened to for
-// the reason.
+// answerGrace is how long a failed write waits for the server's answer.
 const answerGrace = 2 * time.Second
 
-// conn is a connection whose answer is heard before its failure to write. A server that
-// refuses an upload says why and closes, without reading what is still coming; net/http
-// reports whichever it meets first, and "broken pipe" tells nobody that the quota is full.
+// conn delays a write error until the server's answer has been read. A server that refuses an upload says why and
+// closes, without reading the rest of the body; net/http reports whichever it sees first, and "broken pipe" would hide
+// the real reason.
 //
 //	write fails ──▶ answer read, or the other side is found closed ──▶ net/http closes ──▶ the failure is told
 type conn struct {

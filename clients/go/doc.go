@@ -1,5 +1,5 @@
-// Package tiercel is the Go client of Tiercel. It stores and reads files over the HTTP API
-// (docs/api.md), and looks at and manages the cluster. The command line is built on it.
+// Package tiercel is the Go client of Tiercel. It stores and reads files over the HTTP API (docs/api.md), and inspects
+// and manages the cluster. The command line is built on it.
 //
 //	c, err := tiercel.New(tiercel.Options{Server: "http://127.0.0.1:8880"})
 //	if err != nil {
@@ -14,16 +14,13 @@
 // *model.Error of tiercel/cluster/model, and model.CodeOf returns their code, such as
 // model.CodeNotFound.
 //
-// Calls are bounded: one without a body by Options.Timeout, a transfer by Timeout without a
-// byte moving, and retries by Timeout after the first failure that made no progress.
-// Content whose checksum cannot be confirmed is an error, in both directions.
+// Options.Timeout limits every call: the whole of a call without a body, the time that a transfer may stall, and the
+// time spent on retries without progress. An upload or download fails if its checksum cannot be confirmed.
 //
-// What is retried: 429, 502, 503, 504 and broken connections, with back-off and Retry-After,
-// and only where a second attempt cannot apply twice. Uploads carry an Idempotency-Key;
-// deletes and reads repeat harmlessly; moves, copies and requests that manage the cluster are
-// repeated only if the first attempt certainly did nothing. The first contact with a server
-// is not retried if nobody listens there: the address is wrong more often than the server
-// restarts.
+// The client retries 429, 502, 503, 504 and broken connections, with back-off and Retry-After, and only where a second
+// attempt cannot apply twice. Uploads carry an Idempotency-Key; deletes and reads repeat harmlessly; moves, copies and
+// requests that manage the cluster are repeated only if the first attempt certainly did nothing. The first contact with
+// a server is not retried if nobody listens there: the address is wrong more often than the server restarts.
 //
 // There is a limit to that: the cluster remembers only the last 10,000 keys of a tenant, and
 // batches and deletes have none. A repeat after a lost answer can therefore undo what another

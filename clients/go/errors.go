@@ -32,25 +32,24 @@ type failure struct {
 	ambiguous bool
 	// unreachable: no server was there to answer.
 	unreachable bool
-	server      *url.URL // that it was met with; nil: it has nothing to do with one
+	server      *url.URL // where it happened; nil if no server was involved
 	// elsewhere: another server may do better, also where again is false.
 	elsewhere bool
-	// unfit: the server was there, and cannot be spoken to.
+	// unfit: the server is reachable but unusable.
 	unfit bool
 }
 
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// Unreachable reports whether err is that no server answered at the address:
-// whatever is tried next will fail the same way.
+// Unreachable reports whether err means that no server answered, so that further calls would fail, too.
 func Unreachable(err error) bool {
 	var f *failure
 	return errors.As(err, &f) && f.unreachable
 }
 
-// Message is what a person reads of err: without Go's wrapping, with the code
-// and, for a fault on the server's side, the request id to ask about.
+// Message formats err for a person: without Go's wrapping, with the code and, for a fault on the server's side, the
+// request id for its log.
 func Message(err error) string {
 	var e *model.Error
 	if !errors.As(err, &e) {
@@ -60,7 +59,7 @@ func Message(err error) string {
 	if e.Op != "" {
 		s = e.Op + ": " + s
 	}
-	// A fault on this side has no code worth showing; internal without a request is one.
+	// Hide the code of a local error, which is internal without a request id.
 	if e.Code != "" && e.Code != model.CodeInternal || e.Details["request_id"] != "" {
 		s += " (" + string(e.Code)
 		if id := e.Details["request_id"]; id != "" {
@@ -210,8 +209,8 @@ func (c *Client) answerError(k *call, resp *http.Response) error {
 	return f
 }
 
-// waitsForMaster reports whether a call is repeated until there is a master. Who manages
-// the cluster, or looks at it, is better served by hearing that there is none.
+// waitsForMaster reports whether a call is repeated until there is a master. Management calls fail at once instead,
+// because an operator needs to know that there is none.
 func (k *call) waitsForMaster() bool {
 	for _, managing := range []string{"/cluster/", "/tiers", "/quotas", "/license"} {
 		if strings.HasPrefix(k.path, managing) {
@@ -249,7 +248,7 @@ func codeOfStatus(status int) model.Code {
 	return model.CodeInternal
 }
 
-// headMessage is what the body of an answer to HEAD would have said, which has none.
+// headMessage returns the message for a failed HEAD request, whose answer has no body.
 func (c *Client) headMessage(status int) string {
 	switch {
 	case status == http.StatusNotFound:

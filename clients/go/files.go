@@ -31,9 +31,8 @@ func (e Entry) name() string {
 	return e.File.Path
 }
 
-// List yields everything below prefix in byte order, page by page as it is
-// consumed. With delimiter "/" what lies deeper is summed up as prefixes. It
-// ends after an error.
+// List yields everything below prefix in byte order, page by page as it is consumed. With delimiter "/" deeper paths
+// are grouped as prefixes. It ends after an error.
 func (c *Client) List(ctx context.Context, prefix, delimiter string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		cursor := ""
@@ -60,7 +59,7 @@ func (c *Client) List(ctx context.Context, prefix, delimiter string) iter.Seq2[E
 	}
 }
 
-// Find returns what the listing says of the file at path, if there is one.
+// Find returns the listing entry of the file at path, if there is one.
 func (c *Client) Find(ctx context.Context, path string) (api.File, bool, error) {
 	// In byte order nothing that begins with path comes before path itself.
 	p, err := c.listPage(ctx, path, "", "", 1)
@@ -70,7 +69,7 @@ func (c *Client) Find(ctx context.Context, path string) (api.File, bool, error) 
 	return p.Files[0], true, nil
 }
 
-// Holds reports whether there is anything below a directory, whose path ends in no slash.
+// Holds reports whether a directory contains any file. Its path must not end with a slash.
 func (c *Client) Holds(ctx context.Context, directory string) (bool, error) {
 	p, err := c.listPage(ctx, directory+"/", "", "", 1)
 	return len(p.Files) > 0, err
@@ -125,8 +124,7 @@ func (c *Client) remove(ctx context.Context, path string, query url.Values) erro
 	})
 }
 
-// copyBytesPerSecond is the slowest copying on the server that is waited for:
-// nothing can be heard of its progress.
+// copyBytesPerSecond is the rate from which the timeout of Copy is computed, since the server reports no progress.
 const copyBytesPerSecond = 4 << 20
 
 // Move renames a file; the tier stays. Copy copies it, of the given size, on the
@@ -182,7 +180,7 @@ func (c *Client) within(ctx context.Context, patience time.Duration, k *call, re
 	})
 }
 
-// explained is an error of reading an answer, fit for a retry if the connection was its cause.
+// explained wraps an error from reading an answer, so that a connection error can be retried.
 func (c *Client) explained(ctx context.Context, k *call, err error) error {
 	var e *model.Error
 	if err != nil && !errors.As(err, &e) {

@@ -15,9 +15,9 @@ import (
 const (
 	// gatherPaths is how many files one request asks for.
 	gatherPaths = 1024
-	// archiveEnd is more than what stands behind the last entry.
+	// archiveEnd bounds the bytes after the last entry.
 	archiveEnd = 4 << 10
-	// Records of an archive entry that is no file but says why there is none.
+	// PAX records of an entry whose file could not be read.
 	paxError   = "TIERCEL.error"
 	paxMessage = "TIERCEL.message"
 )
@@ -58,12 +58,12 @@ func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, e
 	}
 }
 
-// gathering is what is left of one request.
+// gathering is the state of one request across retries.
 type gathering struct {
 	c     *Client
 	paths []string // not yielded yet
 	yield func([]byte, error) bool
-	over  bool // the reader has seen enough
+	over  bool // the caller has ended the iteration
 }
 
 // once asks for the files that are left.
@@ -118,7 +118,7 @@ func nextFile(archive *tar.Reader) (content []byte, missing *model.Error, err er
 	if code := h.PAXRecords[paxError]; code != "" {
 		return nil, &model.Error{Op: "read files", Code: model.Code(code), Message: h.PAXRecords[paxMessage]}, nil
 	}
-	if h.Size > maxRecordBytes { // not a small one: let the memory grow with what comes
+	if h.Size > maxRecordBytes { // a large file: allocate only as data arrives
 		content, err = io.ReadAll(archive)
 		return content, nil, err
 	}

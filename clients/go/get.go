@@ -17,7 +17,7 @@ import (
 // replaced meanwhile.
 const maxRestarts = 5
 
-// Info is what the headers of a file say.
+// Info describes a file, from the response headers.
 type Info struct {
 	SizeBytes      int64
 	ETag           string
@@ -42,11 +42,9 @@ type Resume struct {
 	CRC   uint32
 }
 
-// Get writes the content at path to sink and returns when all of it is there
-// and its checksum agrees. After a broken connection it goes on where it
-// stopped, provided that the file is still the same version. progress, when
-// not nil, is told of bytes written; a negative count takes back what a
-// restart discarded.
+// Get writes the content at path to sink and returns when all of it is there and its checksum agrees. After a broken
+// connection it goes on where it stopped, provided that the file is still the same version. progress, if not nil,
+// receives the number of bytes written. A negative number undoes bytes that a restart discarded.
 func (c *Client) Get(ctx context.Context, path string, sink Sink, from Resume, progress func(int64)) (Info, error) {
 	return c.GetVersion(ctx, path, 0, sink, from, progress)
 }
@@ -80,15 +78,14 @@ type download struct {
 	version  uint64
 	sink     Sink
 	at       Resume
-	info     Info // of the version at.ETag, once an answer has told it
-	// inherited: at began with what an earlier run left on a disk, which may be damaged.
+	info     Info // of the version at.ETag, once known
+	// inherited is true if at began with bytes from an earlier run, which may be damaged.
 	inherited bool
 	restarts  int
 	progress  func(int64)
 }
 
-// attempt asks for what is missing, and begins anew as often as the file turns
-// out to be another version.
+// attempt requests the missing bytes. It starts over if the file has been replaced.
 func (d *download) attempt(ctx context.Context, patience time.Duration) error {
 	for {
 		err := d.once(ctx, patience)
@@ -137,7 +134,7 @@ func (d *download) once(ctx context.Context, patience time.Duration) error {
 	}
 	err = d.verify()
 	if d.inherited && model.CodeOf(err) == model.CodeCorrupt {
-		return errChanged // what the earlier run left is the likely culprit
+		return errChanged // the bytes from the earlier run are the likely cause
 	}
 	return err
 }
@@ -190,7 +187,7 @@ func (d *download) copy(ctx context.Context, k *call, w *watch, body io.Reader) 
 	for {
 		n, err := body.Read(buffer)
 		if n > 0 {
-			w.pause() // a sink may wait for who reads it
+			w.pause() // the sink may block
 			written, werr := d.sink.Write(buffer[:n])
 			w.moved()
 			d.at.CRC = UpdateChecksum(d.at.CRC, buffer[:written])
@@ -227,7 +224,7 @@ func (d *download) verify() error {
 	return nil
 }
 
-// Head returns what the headers of path say; not_found if there is no file.
+// Head returns the Info of a file, or not_found.
 func (c *Client) Head(ctx context.Context, path string) (Info, error) {
 	k := &call{op: "look up " + path, method: http.MethodHead, path: "/files" + path}
 	var info Info

@@ -22,8 +22,8 @@ type order struct {
 	repeatable       bool   // doing it twice is the same as doing it once
 }
 
-// ask sends an order and reads its answer; T's zero value is returned where there is none.
-// Only questions and repeatable orders are repeated: anything else could be done twice.
+// ask sends an order and reads its answer; T's zero value is returned where there is none. Only reads and repeatable
+// orders are repeated: anything else could be done twice.
 func ask[T any](ctx context.Context, c *Client, o order) (answer T, err error) {
 	k := &call{op: o.op, method: o.method, path: o.path, query: o.query, header: o.header}
 	if o.text != nil {
@@ -70,9 +70,8 @@ func get[T any](ctx context.Context, c *Client, op, path string, query url.Value
 
 type rawKey struct{}
 
-// KeepRaw returns a context for one call. The call stores in raw the JSON of its answer as
-// the server sent it, with the fields that this client does not know; also if the answer
-// does not have the form that the client expects, and the call fails for that.
+// KeepRaw returns a context for one call. The call stores the server's JSON answer in raw, including unknown fields. It
+// does so even if it cannot decode the answer.
 func KeepRaw(ctx context.Context, raw *json.RawMessage) context.Context {
 	return context.WithValue(ctx, rawKey{}, raw)
 }
@@ -107,7 +106,7 @@ func given(pairs ...string) url.Values {
 	return query
 }
 
-// below is the path of one thing in a collection.
+// below returns the path of an item in a collection.
 func below(collection, id string, more ...string) string {
 	return collection + "/" + strings.Join(append([]string{url.PathEscape(id)}, more...), "/")
 }

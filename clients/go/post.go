@@ -13,9 +13,9 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// post sends a batch, and again what may be stored later, until each file is stored or
-// refused. It returns the files that were not stored, and the reason if the server cannot be
-// written to any more. To send a file twice is harmless: it is the same content.
+// post sends a batch, and retries temporary failures until each file is stored or refused. It returns the files that
+// were not stored, and the reason if the server cannot be written to any more. To send a file twice is harmless: it is
+// the same content.
 func (c *Client) post(ctx context.Context, o *WriterOptions, b *batch) (failed []FileError, broken error) {
 	k := &call{op: "write " + o.Prefix, method: http.MethodPost, path: "/batch", query: url.Values{}, header: http.Header{"Content-Type": {"application/vnd.tiercel.records"}}}
 	if o.Prefix != "" {
@@ -59,7 +59,7 @@ func (c *Client) postOnce(ctx context.Context, patience time.Duration, k *call, 
 	return answer, c.explained(ctx, k, decodeJSON(ctx, k.op, resp, &answer))
 }
 
-// watched tells a watch of the bytes that are read.
+// watched is a reader that reports progress to a watch.
 type watched struct {
 	io.Reader
 	watch *watch

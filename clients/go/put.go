@@ -30,7 +30,7 @@ const smallBytes = 1 << 20
 type Source struct {
 	Size int64 // bytes; -1: unknown, sent chunked
 	Open func() (io.ReadCloser, error)
-	// Spent says that Open would fail from now on; nil: never.
+	// Spent, if not nil, reports whether Open would fail from now on.
 	Spent func() bool
 }
 
@@ -41,7 +41,7 @@ func BytesSource(p []byte) Source {
 	}}
 }
 
-// ErrReadOnce is what Open answers when asked again for what can be read once.
+// ErrReadOnce is the error of a second Open on a source that can be read only once.
 var ErrReadOnce = errors.New("the content can be read only once, so the upload cannot be tried again")
 
 // PutOptions are the optional parts of a write.
@@ -81,8 +81,7 @@ func (c *Client) Put(ctx context.Context, path string, src Source, o PutOptions)
 	return receipt, err
 }
 
-// finalIfSpent ends a failure that would be tried again, had the content not been read
-// already: why it failed is the reason, not that it cannot be repeated.
+// finalIfSpent makes a retryable failure final if the source cannot be read again. The error keeps the original cause.
 func finalIfSpent(err error, src Source) error {
 	var f *failure
 	if src.Spent == nil || !errors.As(err, &f) || !f.again || !src.Spent() {
@@ -171,8 +170,8 @@ func (c *Client) putOnce(ctx context.Context, patience time.Duration, k call, sr
 	return receipt, sent.compare(k.op, receipt)
 }
 
-// sending is the body of one attempt: it counts, sums and reports what goes
-// out. net/http may still read it for a moment after the attempt has failed.
+// sending is the body of one attempt: it tracks size, checksum and progress. net/http may still read it for a moment
+// after the attempt has failed.
 type sending struct {
 	src      io.ReadCloser
 	size     int64
@@ -194,7 +193,7 @@ type sending struct {
 func (s *sending) Read(p []byte) (int, error) {
 	if s.size >= 0 {
 		if s.count == s.size {
-			return 0, io.EOF // what a growing file has gained is not part of this upload
+			return 0, io.EOF // ignore bytes appended since the upload began
 		}
 		p = p[:min(int64(len(p)), s.size-s.count)]
 	}
@@ -239,7 +238,7 @@ func (s *sending) abandon() {
 	s.progress(-s.reported)
 }
 
-// compare refuses a receipt that is not for exactly what was sent.
+// compare returns an error unless the receipt matches the bytes sent.
 func (s *sending) compare(op string, r api.Receipt) error {
 	state := s.complete.Load()
 	switch want := encodeChecksum(uint32(state)); {

@@ -10,8 +10,7 @@ import (
 // maxRecordBytes bounds the content of one file in a batch; larger ones are uploaded alone.
 const maxRecordBytes = model.MaxExtentBytes
 
-// batch is the body of a POST /batch: each file is a protobuf record behind its length
-// (messages/batch.proto).
+// batch is the body of a POST /batch: each file is a protobuf record prefixed with its length (messages/batch.proto).
 type batch struct {
 	body  []byte
 	files []batchFile

@@ -13,14 +13,12 @@ const maxBackOff = 5 * time.Second
 
 var errStalled = errors.New("no byte moved in time")
 
-// An attempt is told its number, from 1. It returns whether it made progress
-// that a next attempt need not repeat.
+// An attempt is one try of a call; number starts at 1. progress is true if it did work that the next one need not
+// repeat.
 type attempt func(number int) (progress bool, err error)
 
-// repeat makes attempts, at each server in turn and then again after a pause, until one
-// succeeds, one fails for good, or Options.Timeout has passed without progress, the first
-// failed attempt included. A failure that may have taken effect is final unless repeatable
-// says that doing it twice is the same as doing it once.
+// repeat tries each server in turn, with a pause between rounds. It stops on success, on a permanent error, or after
+// Options.Timeout without progress. An attempt that may have taken effect is retried only if repeatable is set.
 func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try attempt) error {
 	var failingSince time.Time
 	var last *failure // of an attempt that was answered
@@ -76,7 +74,7 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 	}
 }
 
-// jitter spreads clients that failed together: between half and the whole.
+// jitter returns a random duration between d/2 and d, so that clients do not retry in step.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
 func sleep(ctx context.Context, d time.Duration) bool {
@@ -99,8 +97,7 @@ func (c *Client) notRepeated(op string, f *failure) error {
 	return &g
 }
 
-// outOfTime ends attempt number: why the one before failed says more than that the
-// time has run out.
+// outOfTime returns the error for a call whose context has ended. It prefers the last failure to a bare timeout.
 func (c *Client) outOfTime(ctx context.Context, op string, last *failure, number int) error {
 	cause := context.Cause(ctx)
 	if last == nil || !errors.Is(cause, context.DeadlineExceeded) || last.ambiguous {

@@ -31,7 +31,7 @@ const (
 type servers struct {
 	mu      sync.Mutex
 	all     []*url.URL
-	named   int // the first so many are the user's
+	named   int // the first named entries come from the user
 	current int
 	learned bool
 }
@@ -85,8 +85,8 @@ func (s *servers) forget(u *url.URL) bool {
 	return true
 }
 
-// add takes the addresses that a server told of its cluster. The token goes to them, too,
-// so only over the same scheme, and to this machine only if that server is on it.
+// add adds the addresses that a server reported. Since they get the token, they must use that server's scheme, and may
+// be loopback only if it is.
 func (s *servers) add(teller *url.URL, told []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,8 +116,8 @@ func (s *servers) names() string {
 	return strings.Join(names, ", ")
 }
 
-// learn asks for the other nodes of the cluster, once, when the client has been in use for
-// a while. Who may not know them goes on with those that the user named.
+// learn asks for the other nodes of the cluster, once, when the client has been in use for a while. If the token may
+// not list them, the client keeps the servers that the user named.
 func (c *Client) learn() {
 	c.servers.mu.Lock()
 	first := !c.servers.learned
@@ -158,7 +158,7 @@ func (c *Client) patience(number int) time.Duration {
 	return min(c.timeout, firstPatience<<min(20, (number-1)/n))
 }
 
-// unreached is the failure that is told when no server does better.
+// unreached returns the error to report when all servers have failed.
 func (c *Client) unreached(f *failure) error {
 	if c.servers.count() == 1 || !f.unreachable {
 		return f
@@ -179,7 +179,7 @@ func (c *Client) Alive(ctx context.Context, url string) bool {
 	resp, err := c.http.Do(req)
 	var certificate *tls.CertificateVerificationError
 	if err != nil {
-		return errors.As(err, &certificate) // whoever it is, it lives
+		return errors.As(err, &certificate) // an untrusted server is still alive
 	}
 	return resp.Body.Close() == nil
 }

@@ -20,8 +20,7 @@ func (c *Client) SetTier(ctx context.Context, tier int, change api.TierChange) (
 	return ask[api.TierInfo](ctx, c, order{op: "tier " + id, method: http.MethodPut, path: below("/tiers", id, "config"), body: change})
 }
 
-// Retier moves a file, or a bounded number of those below a prefix, to a tier. The answer
-// says where to go on.
+// Retier moves a file, or a bounded number of the files below a prefix, to a tier. The answer says where to continue.
 func (c *Client) Retier(ctx context.Context, request api.RetierRequest) (api.Retiered, error) {
 	return ask[api.Retiered](ctx, c, order{op: fmt.Sprintf("move to tier %d", request.Tier), method: http.MethodPost, path: "/retier", body: request})
 }
@@ -32,8 +31,7 @@ func (c *Client) Quotas(ctx context.Context, tenant, cursor string) (api.QuotaLi
 	return get[api.QuotaList](ctx, c, "quota list", "/quotas", given("tenant", tenant, "cursor", cursor))
 }
 
-// SetQuota sets the limit of a tenant in bytes, or with nil takes it away, and returns how
-// the tenant stands then.
+// SetQuota sets a tenant's limit in bytes, or removes it if limitBytes is nil. It returns the tenant's limit and usage.
 func (c *Client) SetQuota(ctx context.Context, tenant string, limitBytes *int64) (api.Quota, error) {
 	return ask[api.Quota](ctx, c, order{
 		op: "quota " + tenant, method: http.MethodPost, path: "/quotas", body: api.QuotaChange{Tenant: tenant, LimitBytes: limitBytes},

@@ -15,7 +15,7 @@ const (
 	batchBytes = 2 << 20
 	// linger is how long the files of a slow producer wait for others.
 	linger = 200 * time.Millisecond
-	// maxBatchFiles have an answer of less than maxAnswerBytes.
+	// maxBatchFiles keeps the answer to a batch below maxAnswerBytes.
 	maxBatchFiles = 10_000
 	// maxFailed bounds the files that a writer remembers as not stored; then it gives up.
 	maxFailed = 10_000
@@ -94,9 +94,9 @@ func (c *Client) Writer(ctx context.Context, o WriterOptions) *Writer {
 	return w
 }
 
-// Add stores content at path, below the prefix of the writer. It returns before the file is
-// stored, and waits while MaxInFlight bytes are not acknowledged. It keeps nothing of content.
-// An error means that the writer has given up: the file was not taken.
+// Add stores content at path, below the prefix of the writer. It returns before the file is stored, and waits while
+// MaxInFlight bytes are not acknowledged. It does not retain content. An error means that the writer has given up: the
+// file was not taken.
 func (w *Writer) Add(path string, content []byte) error {
 	path = strings.TrimPrefix(path, "/")
 	size := int64(len(content))

@@ -7,15 +7,15 @@ type BatchLine struct {
 	Tier int    `json:"tier,omitempty"` // absent: that of the request, or of the path
 }
 
-// BatchAnswer says what became of each file of a batch, in the order of the request.
+// BatchAnswer has the outcome of each file of a batch, in the order of the request.
 type BatchAnswer struct {
 	Items  []BatchItem `json:"items"`
 	Stored int         `json:"stored"`
 	Failed int         `json:"failed"`
 }
 
-// BatchEnded is the answer to a batch that ended before its body did. Files before that
-// place were treated as Items says; nothing behind it was read.
+// BatchEnded is the answer to a batch that ended before its body did. Items covers the files before that point; the
+// rest was not read.
 type BatchEnded struct {
 	// Error has the details index (of the item where it ended), byte (about where in the
 	// body) and stored.

@@ -8,6 +8,6 @@ type IdleSetting struct {
 	Current string `json:"current_level"` // in force
 }
 
-// ConfigChange names the settings to change, nested as in Config: a JSON merge patch
-// (RFC 7396). What is not named stays.
+// ConfigChange names the settings to change, nested as in Config: a JSON merge patch (RFC 7396). Other settings keep
+// their values.
 type ConfigChange map[string]any

@@ -10,8 +10,8 @@ type File struct {
 	ModifiedAt *Timestamp `json:"modified_at"` // null: not known
 }
 
-// Listing is one page of files and, if a delimiter was given, of the prefixes that sum up
-// what lies deeper. Both are in byte order.
+// Listing is one page of files and, if a delimiter was given, of the prefixes that group deeper paths. Both are in byte
+// order.
 type Listing struct {
 	Files      []File   `json:"files"`
 	Prefixes   []string `json:"prefixes"`
@@ -38,7 +38,7 @@ type ReceiptTier struct {
 	Achieved      int `json:"achieved"`
 	CopiesWanted  int `json:"copies_wanted"`
 	CopiesDurable int `json:"copies_durable"`
-	// LimitedBy is "license" if the licence had no more copies when the file was written.
+	// LimitedBy is "license" if the licence limited the copies when the file was written.
 	LimitedBy string `json:"limited_by,omitempty"`
 	// Placement says why no replicas are named, in the answer to a repeated Idempotency-Key:
 	// "replaced", the version is gone, or "unknown", no master could say.
@@ -76,7 +76,7 @@ type RetierRequest struct {
 	Tier   int    `json:"tier"`
 }
 
-// Retiered says what one such request has done. It does a bounded number of files.
+// Retiered is the result of one RetierRequest, which handles a limited number of files.
 type Retiered struct {
 	Moved      int64           `json:"moved"`
 	Unchanged  int64           `json:"unchanged"` // they were in the tier already

@@ -3,7 +3,7 @@ package api
 // JobList has jobs, the newest first.
 type JobList struct {
 	Jobs []Job `json:"jobs"`
-	// Unchecked: there is no master; this is what the node that answers last knew.
+	// Unchecked is true if there is no master, so the answer may be stale.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
@@ -25,16 +25,15 @@ type Job struct {
 	EtaSeconds     *float64     `json:"eta_seconds"` // null: not known
 	BytesPerSecond float64      `json:"bytes_per_second"`
 	Limit          *int64       `json:"bandwidth_limit_bytes_per_second"` // of its own; null: only the cluster's
-	Blockers       []string     `json:"blockers"`                         // what keeps it from going on
+	Blockers       []string     `json:"blockers"`                         // why it cannot continue
 	Quarantined    []Quarantine `json:"quarantined"`
 	Moves          []Move       `json:"moves"` // under way
 	CreatedAt      *Timestamp   `json:"created_at"`
 	ChangedAt      *Timestamp   `json:"changed_at"`
 	EndedAt        *Timestamp   `json:"ended_at"` // null: it has not ended
-	// Warnings are in the answer that started it: what the cluster cannot give then.
+	// Warnings lists the shortages that the job will cause. Only the answer that starts it has them.
 	Warnings []string `json:"warnings,omitempty"`
-	// Unchecked, in the answer about one job: there is no master; this is what the node that
-	// answers last knew.
+	// Unchecked is true in the answer about one job if there is no master, so the answer may be stale.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
@@ -72,18 +71,18 @@ type Plan struct {
 	PlanItems       int64    `json:"plan_items"`       // all moves
 	EstimateSeconds *float64 `json:"estimate_seconds"` // null: not known
 	Blockers        []string `json:"blockers"`
-	Warnings        []string `json:"warnings"` // what the cluster could not give then
+	Warnings        []string `json:"warnings"` // shortages that the job would cause
 }
 
 // RebalanceRequest starts a rebalance, or asks what it would move.
 type RebalanceRequest struct {
 	DryRun bool `json:"dry_run"`
-	// Limit is that of the job, below the cluster's own; absent: only the cluster's.
+	// Limit caps the job's bandwidth. The cluster's own limit always applies.
 	Limit int64 `json:"bandwidth_limit_bytes_per_second,omitempty"`
 }
 
 // JobRequest starts a job that takes nothing but a limit.
 type JobRequest struct {
-	// Limit is for each worker, below the cluster's own; absent: only the cluster's.
+	// Limit caps the job's bandwidth on each worker. The cluster's own limit always applies.
 	Limit int64 `json:"bandwidth_limit_bytes_per_second,omitempty"`
 }

@@ -11,7 +11,7 @@ type License struct {
 	IssuedAt      *Timestamp `json:"issued_at"`
 	ExpiresAt     *Timestamp `json:"expires_at"` // the first moment at which it is over
 	InstalledAt   *Timestamp `json:"installed_at"`
-	Development   bool       `json:"development"` // signed with the key that everybody has
+	Development   bool       `json:"development"` // signed with the public development key
 	Key           *string    `json:"key"`         // fingerprint of the key that signed it
 	Cluster       *string    `json:"cluster"`     // id of the only cluster that may use it; null: any may
 	MaxWorkers    *int64     `json:"max_workers"` // that may register; null: unlimited

@@ -1,7 +1,7 @@
 package api
 
-// Explanation says where content would go now, and where a file is and why. To the token
-// of one tenant it does not show Workers and OpenVolumes.
+// Explanation says where content would go now, and where a file is and why. Workers and OpenVolumes are empty for a
+// tenant's token.
 type Explanation struct {
 	Path        string         `json:"path"` // empty: only a tier was asked about
 	Tier        int            `json:"tier"`

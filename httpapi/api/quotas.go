@@ -6,7 +6,7 @@ type QuotaList struct {
 	NextCursor string  `json:"next_cursor"` // asks for the next page; empty at the end
 }
 
-// Quota is what a tenant stores and may store.
+// Quota is a tenant's usage and limit.
 type Quota struct {
 	Tenant        string `json:"tenant"`
 	LimitBytes    *int64 `json:"limit_bytes"` // null: there is none
@@ -14,8 +14,8 @@ type Quota struct {
 	ReservedBytes int64  `json:"reserved_bytes"` // set aside for writes under way
 	OverQuota     bool   `json:"over_quota"`     // the limit was set below what was used
 	Files         int64  `json:"files"`
-	// ForecastFullAt is when the limit is reached if usage goes on as the present master has
-	// seen it go; null: not as far as can be seen.
+	// ForecastFullAt is when usage will reach the limit, by the trend that the current master has observed. It is null
+	// if there is no forecast.
 	ForecastFullAt *Timestamp `json:"forecast_full_at"`
 }
 
@@ -25,12 +25,12 @@ type QuotaChange struct {
 	Tenant     string `json:"tenant"`
 }
 
-// QuotaVerification compares what is counted for each tenant with its files.
+// QuotaVerification compares each tenant's recorded usage with its files.
 type QuotaVerification struct {
 	OK          bool              `json:"ok"` // there are no differences
 	Tenants     int64             `json:"tenants"`
 	Files       int64             `json:"files"`
-	Applied     uint64            `json:"applied"`     // log index of which this is true
+	Applied     uint64            `json:"applied"`     // log index at which it was checked
 	Differences []QuotaDifference `json:"differences"` // the first 1,000
 }
 

@@ -1,12 +1,12 @@
 package api
 
-// Replication is how far copies are from what their tiers want.
+// Replication reports the missing copies and the lag of all tiers.
 type Replication struct {
 	PendingOperations int64             `json:"pending_operations"` // copies under way or wanted
 	Tiers             []TierReplication `json:"tiers"`
 }
 
-// TierReplication is the same of one tier.
+// TierReplication reports the missing copies and the lag of one tier.
 type TierReplication struct {
 	Tier              int          `json:"tier"`
 	Name              string       `json:"name"` // critical, important, rebuildable

@@ -1,7 +1,6 @@
 package api
 
-// ClusterStatus is how the cluster is. Parts that are not known are null, and Unknown
-// names them.
+// ClusterStatus is the state of the cluster. Parts that are not known are null, and Unknown names them.
 type ClusterStatus struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	Epoch     string `json:"epoch,omitempty"` // generation.term
@@ -62,7 +61,7 @@ type StatusFiles struct {
 	RawBytes     int64 `json:"raw_bytes"`     // on disk, copies and deleted content included
 }
 
-// StatusReplication is what copies are missing.
+// StatusReplication sums up the missing copies.
 type StatusReplication struct {
 	// DebtBytes are, by tier ("1", "2", "3"), the bytes in use times the copies they lack.
 	DebtBytes map[string]int64 `json:"debt_bytes"`
@@ -79,8 +78,8 @@ type StormBrake struct {
 	WouldMoveBytes int64   `json:"would_move_bytes"`
 }
 
-// StatusArchive is how much a recovery would lose if every voter were lost now: what
-// changed in the last LagSeconds, at most.
+// StatusArchive is the state of the catalog's archive. If all voters were lost now, a recovery would miss at most the
+// last LagSeconds of changes.
 type StatusArchive struct {
 	CheckpointIndex uint64     `json:"checkpoint_index"` // log index; 0: none yet
 	CheckpointBytes int64      `json:"checkpoint_bytes"`
@@ -91,13 +90,13 @@ type StatusArchive struct {
 	Failure         *string    `json:"failure"` // why the newest try failed; null: it did not
 }
 
-// Master is the node that leads the cluster, and who would follow it.
+// Master is the node that leads the cluster, and the candidates to succeed it.
 type Master struct {
 	WorkerID string     `json:"worker_id"`
 	Address  string     `json:"address"` // host:port for other nodes
 	Epoch    string     `json:"epoch"`   // generation.term
 	Since    *Timestamp `json:"since"`   // null: not known
-	// Promoted: by an operator, so it stays master though others are better.
+	// Promoted is true if an operator chose this master. It then stays although others rank higher.
 	Promoted   bool        `json:"promoted"`
 	Candidates []Candidate `json:"candidates"` // the next master first
 }
@@ -116,9 +115,9 @@ type PromoteRequest struct {
 	WorkerID string `json:"worker_id"`
 }
 
-// Promotion is the answer to it. The worker takes the lead a moment later.
+// Promotion is the answer to a PromoteRequest. The worker takes the lead a moment later.
 type Promotion struct {
 	WorkerID string `json:"worker_id"`
 	Epoch    string `json:"epoch"`   // generation.term
-	Already  bool   `json:"already"` // it was master before, and stays it
+	Already  bool   `json:"already"` // it was already the master
 }

@@ -25,7 +25,7 @@ type TierInfo struct {
 	// Only in the answer to a change:
 
 	JobID    *string  `json:"job_id,omitempty"`   // of the job that adapts the copies; absent: none does
-	Warnings []string `json:"warnings,omitempty"` // what the cluster cannot give then
+	Warnings []string `json:"warnings,omitempty"` // shortages that the change causes
 }
 
 // TierChange names the fields of a tier to change: copies, min_copies, disk_preference,

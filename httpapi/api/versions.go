@@ -35,7 +35,7 @@ type FileVersion struct {
 	Current      bool       `json:"current"`                 // a plain read of the path returns it
 	DeleteMarker bool       `json:"delete_marker"`           // stands for a deletion and has no content
 	StoredAt     *Timestamp `json:"stored_at"`               // when it got its path, in microseconds; null: before versioning began
-	RestoredFrom uint64     `json:"restored_from,omitempty"` // the old version that a rollback made it of
+	RestoredFrom uint64     `json:"restored_from,omitempty"` // the version that a rollback restored
 }
 
 // VersionListing is one page of versions: by path, and for each path newest first. A page may be empty although more

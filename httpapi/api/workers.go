@@ -3,7 +3,7 @@ package api
 // WorkerList has every worker of the cluster, those that left included.
 type WorkerList struct {
 	Workers []Worker `json:"workers"`
-	// Unchecked: there is no master; this is what the node that answers last knew.
+	// Unchecked is true if there is no master, so the answer may be stale.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
@@ -38,7 +38,7 @@ type Worker struct {
 
 	VolumeList  []WorkerVolume     `json:"volume_list,omitempty"`
 	Transitions []WorkerTransition `json:"transitions,omitempty"` // the newest last
-	// Unchecked: there is no master; this is what the node that answers last knew.
+	// Unchecked is true if there is no master, so the answer may be stale.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 

@@ -5,17 +5,16 @@ import (
 	"net/http"
 )
 
-// Answer is what the server says to a request for one of the cluster's documents. A
-// status of 300 and above is an error with Body as its code.
+// Answer is a canned response for Say. A status of 300 and above is an error with Body as its code.
 type Answer struct {
 	Status int // 0: 200
 	Body   string
 
-	Message string            // of an error; empty: that the test refuses it
+	Message string            // of an error; empty: a default text
 	Details map[string]string // of an error
 }
 
-// Asked is one request for such a document.
+// Asked records a request that got a canned response.
 type Asked struct {
 	Line, Body, IfMatch string // Line: method, path below the base, query
 }
@@ -31,7 +30,7 @@ func (s *Server) Say(line string, answers ...Answer) {
 	s.answers[line] = answers
 }
 
-// said answers from what Say was told; false: nothing was.
+// said sends the canned response for a request, and reports whether there was one.
 func (s *Server) said(w http.ResponseWriter, r *http.Request, route string) bool {
 	s.Lock()
 	line := r.Method + " " + route

@@ -20,7 +20,7 @@ import (
 
 const base = "/api/v1/storage"
 
-// File is what the server holds of one path.
+// File is a stored file.
 type File struct {
 	Content  []byte
 	Version  uint64
@@ -46,7 +46,7 @@ type Fault struct {
 	ResetFirst bool // the connection breaks before anything is done
 	ResetAfter bool // it is done, but the connection breaks before the answer
 	FlipBit    bool // one bit of the content is wrong on its way in or out
-	CutAfter   int  // a download breaks after so many bytes
+	CutAfter   int  // a download breaks after this many bytes
 	IgnoreRange,
 	OmitChecksum bool
 	Stall  bool                     // the answer never comes
@@ -59,10 +59,10 @@ type Server struct {
 	*httptest.Server
 	sync.Mutex
 	Tenants   map[string]map[string]File
-	PageLimit int // at most so many entries a page
+	PageLimit int // maximum entries per page
 	Requests  []string
-	Asked     []Asked // of what Say has answered
-	// Fault is asked before each request is done.
+	Asked     []Asked // requests answered through Say
+	// Fault is called before each request.
 	Fault func(r *http.Request) Fault
 
 	version uint64

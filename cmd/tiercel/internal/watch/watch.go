@@ -9,17 +9,16 @@ import (
 	"time"
 )
 
-// Watch is some files and how they were when they were last looked at.
+// Watch holds a set of files and their state at the last check.
 type Watch struct {
 	paths []string
 	last  string
 }
 
-// Files remembers how files are, so call it before they are read.
+// Files records the current state of files. Call it before reading them.
 func Files(paths ...string) *Watch { return &Watch{paths: paths, last: look(paths)} }
 
-// Run calls changed until ctx ends: whenever a file is not as it was, and for each word
-// on now. It looks that often.
+// Run polls the files until ctx ends. It calls changed when a file has changed, and for each signal on now.
 func (w *Watch) Run(ctx context.Context, every time.Duration, now <-chan os.Signal, changed func()) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -32,7 +31,7 @@ func (w *Watch) Run(ctx context.Context, every time.Duration, now <-chan os.Sign
 			asked = true
 		case <-tick.C:
 		}
-		// Before they are read: what changes meanwhile is seen the next time.
+		// Record the state before reading, so that the next check sees a concurrent change.
 		if seen := look(w.paths); asked || seen != w.last {
 			w.last = seen
 			changed()
@@ -40,7 +39,7 @@ func (w *Watch) Run(ctx context.Context, every time.Duration, now <-chan os.Sign
 	}
 }
 
-// look sums up what the files are, without reading them.
+// look returns a fingerprint of the files' metadata.
 func look(paths []string) string {
 	var b strings.Builder
 	for _, path := range paths {
