@@ -94,7 +94,7 @@ func (c *call) sendStream(ctx context.Context, src *source, spans []span) error 
 	return nil
 }
 
-// acquire takes a buffer, a smaller one when many are out.
+// acquire takes a buffer, a smaller one when many are in use.
 func (st *stream) acquire() {
 	if st.large = st.s.streams.Add(1) <= maxLargePieces; st.large {
 		st.buf = largePieces.Get().(*[]byte)
@@ -185,7 +185,7 @@ func (st *stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Close closes the accounts of the request.
+// Close releases the buffers and records the end of the request.
 func (st *stream) Close() error {
 	if st.buf == nil {
 		return nil

@@ -32,9 +32,8 @@ func splitTarget(target []byte) (path, query []byte, err error) {
 	return path, query, nil
 }
 
-// decodePath turns the part of the target behind /files into a checked file
-// path. It is decoded exactly once (docs/api.md "Paths"), slashes too, and judged
-// afterwards: what hides behind an escape is judged like what is written plainly.
+// decodePath turns the part of the target after /files into a checked file path. It is decoded exactly once
+// (docs/api.md "Paths"), slashes too, and checked afterwards, so escapes cannot bypass the check.
 func decodePath(raw []byte, check func(string) error) (string, error) {
 	if len(raw) > 3*model.MaxStoredPathBytes {
 		return "", badTarget("the path has %d bytes as written; at most %d are allowed once decoded", len(raw), model.MaxPathBytes)

@@ -21,9 +21,8 @@ var (
 	diskTypes  = []string{"any", "nvme", "ssd", "hdd"}
 )
 
-// decodeTier lays the fields of a JSON object over the row of a tier. All that is
-// wrong with them is in the one error. What is given is asked for by name, even if the row
-// has it already.
+// decodeTier applies the fields of a JSON object to a tier's row. The error lists all problems. A given field counts as
+// explicitly requested, even if its value is unchanged.
 func decodeTier(body []byte, cluster *messages.ClusterRow, tier model.Tier) (*messages.SetTier, error) {
 	given, err := decodeTree(body)
 	if err != nil {
@@ -66,7 +65,7 @@ func judgeTier(p *problems, row *messages.TierRow, cluster *messages.ClusterRow)
 	if copies == 0 {
 		copies = copiesWanted(model.Tier(row.Tier), cluster.GetReplicationFactor())
 	}
-	// One of them that is wrong by itself says nothing about the other.
+	// Compare them only if each is valid by itself.
 	if row.MinCopies > copies && !p.has("copies") && !p.has("min_copies") {
 		p.add("min_copies", "%d is more than the %d copies that the tier wants", row.MinCopies, copies)
 	}

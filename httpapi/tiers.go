@@ -48,8 +48,8 @@ func replicationOf(tier model.Tier, copies uint32) (replication, consistency str
 	return replication, consistency
 }
 
-// minCopiesOf is below how many copies a tier refuses writes: what its row says, else
-// for tier 1 two, where there are two workers that have not left, and one for the rest.
+// minCopiesOf returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
+// are at least two workers, and one otherwise.
 func minCopiesOf(status *messages.ClusterStatusReply, tier model.Tier) uint32 {
 	if row := tierRow(status.GetCluster(), tier); row.GetMinCopies() > 0 {
 		return row.MinCopies

@@ -224,7 +224,7 @@ func (c *call) releaseBrake() error {
 	return nil
 }
 
-// sayConsistency marks an answer that no quorum was asked for.
+// sayConsistency marks an answer that no quorum has confirmed.
 func (c *call) sayConsistency(unchecked bool) {
 	if unchecked {
 		c.ctx.Response.Header.Set("X-Storage-Consistency", "unchecked")

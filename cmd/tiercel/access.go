@@ -11,7 +11,7 @@ import (
 	"tiercel/cmd/tiercel/internal/config"
 )
 
-// clientAccess is how a verb is let in by a server, and whom it takes for one.
+// clientAccess holds the client's token and TLS flags.
 type clientAccess struct{ token, authority, cert, key string }
 
 func (r *clientAccess) addTo(flags *pflag.FlagSet) {
@@ -30,7 +30,7 @@ func (a *app) fromEnvironment(c *command, flags map[string]*string) {
 	}
 }
 
-// readAccess reads the files that are named.
+// readAccess loads the token and the certificates into o.
 func (a *app) readAccess(c *command, r *clientAccess, o *tiercel.Options) (err error) {
 	a.fromEnvironment(c, map[string]*string{"token": &r.token, "tls-ca": &r.authority, "tls-cert": &r.cert, "tls-key": &r.key})
 	o.Token = r.token

@@ -12,9 +12,8 @@ import (
 	"tiercel/httpapi"
 )
 
-// acted writes to the audit log of a stopped node's directory what was done to it by verb.
-// Who did it is not known: whoever may write there. That it cannot be written is told, and
-// changes nothing: it is done.
+// acted records an offline command in the audit log of a stopped node. The user is not known. A failure to write is
+// only a warning, because the command has already run.
 func (a *app) acted(dir string, node model.NodeID, verb, detail string, failed error) {
 	outcome := httpapi.Done
 	if failed != nil {
@@ -30,8 +29,7 @@ func (a *app) acted(dir string, node model.NodeID, verb, detail string, failed e
 	}
 }
 
-// recovered is acted for each directory of a recovery that changed something, also of one
-// that failed on the way.
+// recovered calls acted for each directory that a recovery changed, even if the recovery then failed.
 func (a *app) recovered(r *recovery.Report, applied, worker bool, failed error) {
 	switch {
 	case !applied:

@@ -42,7 +42,7 @@ json there is one object on each line.`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
 			tenant := ""
-			if c.Flags().Changed("tenant") { // the environment's is of the verbs about one tenant
+			if c.Flags().Changed("tenant") { // ignore TIERCEL_TENANT: this verb covers all tenants
 				tenant = r.tenant
 			}
 			if err := oneOf("state", state, contentStates(messages.ContentState_value), contentStateNames()); err != nil {

@@ -15,7 +15,7 @@ import (
 	"tiercel/httpapi"
 )
 
-// auditIs is what the audit log is, for the help of every verb where somebody looks for it.
+// auditIs describes the audit log in the help of several verbs.
 const auditIs = `Each node keeps an audit log of what it was asked, one JSON object a line, in audit/ of its
 --data-dir; 'tiercel audit' shows it:
 
@@ -89,13 +89,13 @@ use tail -F on its files. Lines that cannot be read are left out and counted.`,
 	return cmd
 }
 
-// auditWish is what of a log shall be shown.
+// auditWish selects the lines to show.
 type auditWish struct {
 	filter audit.Filter
 	most   int64
 }
 
-// parseSince reads a moment that is over; empty: the beginning.
+// parseSince parses a past time or an age. An empty text gives the zero time.
 func parseSince(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -114,7 +114,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// auditJSON writes one object, line by line: nobody holds all of them.
+// auditJSON streams the lines as one JSON object, without holding them in memory.
 func (a *app) auditJSON(log *audit.Reader, o auditWish) error {
 	report, err := log.Survey(o.filter, o.most)
 	if err != nil {
@@ -149,7 +149,7 @@ func (a *app) auditTable(log *audit.Reader, o auditWish) error {
 	out := bufio.NewWriter(a.stdout)
 	row := func(node, at, token, from, outcome, what string) error {
 		if report.Nodes > 1 || log.Dirs() > 1 {
-			fmt.Fprintf(out, "%-18s  ", node) // Flush tells
+			fmt.Fprintf(out, "%-18s  ", node) // Flush reports any error
 		}
 		_, err := fmt.Fprintf(out, "%-20s  %-14s  %-21s  %-17s  %s\n", at, token, from, outcome, what)
 		return err
@@ -178,10 +178,10 @@ func (a *app) auditTable(log *audit.Reader, o auditWish) error {
 	return nil
 }
 
-// maxAuditWhat bounds what the table says of a line; JSON has all of it.
+// maxAuditWhat limits the length of a table cell. JSON output is not cut.
 const maxAuditWhat = 300
 
-// auditWhat is what was asked, and what else the line knows.
+// auditWhat describes a line's action, with its body, repeat count and detail.
 func auditWhat(l *httpapi.Action) string {
 	what := audit.Asked(l)
 	if l.Body != "" {
@@ -196,7 +196,7 @@ func auditWhat(l *httpapi.Action) string {
 	return shown(what)
 }
 
-// shown is a text fit for a terminal, whatever is in the file: on one line, bounded.
+// shown makes untrusted text safe for a terminal: one line of printable characters, of limited length.
 func shown(text string) string {
 	runes := []rune(text)
 	if len(runes) > maxAuditWhat {

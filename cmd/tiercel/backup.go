@@ -95,7 +95,7 @@ func (a *app) backup(c *command, conn *tiercel.Client, target string) (made tier
 	return made, fs.SyncDir(".")
 }
 
-// partial is a file that a download can begin anew.
+// partial is a file that serves as a tiercel.Sink.
 type partial struct{ *os.File }
 
 // Restart implements tiercel.Sink.

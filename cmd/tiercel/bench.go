@@ -18,13 +18,12 @@ import (
 )
 
 const (
-	// benchPrefix is for what nobody misses: tier 3.
+	// benchPrefix is the default directory. It belongs to tier 3.
 	benchPrefix   = "/tmp/bench/"
 	benchDuration = 10 * time.Second
 	// benchGrace is how long requests under way may go on after Ctrl-C.
 	benchGrace = time.Second
-	// What is stored beforehand unless --files says how much: enough that reads are
-	// spread, and within a while that one waits for.
+	// Limits for the default of --files: enough files to spread the reads, few enough to be stored quickly.
 	benchFiles, fewestBenchFiles = 10_000, 4
 	benchFilesBytes              = 256 << 20
 )
@@ -115,7 +114,7 @@ func benchWorkloads(_ *command, args []string) error {
 	return nil
 }
 
-// options checks what the flags say of the load.
+// options validates the flags and returns the options of the load.
 func (f *benchFlags) options(c *command) (load.Options, error) {
 	wrong := func(format string, args ...any) (load.Options, error) {
 		return load.Options{}, &usageError{err: fmt.Errorf(format, args...)}
@@ -157,7 +156,7 @@ func (f *benchFlags) options(c *command) (load.Options, error) {
 	return o, err
 }
 
-// directory is a new name below the prefix, so that nothing of anybody else is in it.
+// directory returns a new, unique directory below the prefix.
 func (f *benchFlags) directory() (string, error) {
 	random := make([]byte, 4)
 	if _, err := rand.Read(random); err != nil {
@@ -198,7 +197,7 @@ func (a *app) bench(ctx context.Context, r *remote, f *benchFlags, base tiercel.
 			workloads = append(workloads, load.Workload(arg))
 		}
 	}
-	// Nothing is begun where nobody answers, or does not let us in.
+	// Fail early if the server is unreachable or refuses the token.
 	if _, _, err := conn.Find(ctx, o.Dir+"nothing"); err != nil {
 		return err
 	}
@@ -217,12 +216,11 @@ func (a *app) bench(ctx context.Context, r *remote, f *benchFlags, base tiercel.
 	return benchOutcome(&report)
 }
 
-// cleaningPasses bounds how often the directory is looked at again: a write that was
-// cut off can arrive behind the first look.
+// cleaningPasses limits how often the cleanup lists the directory. An interrupted write can arrive after the first
+// pass.
 const cleaningPasses = 5
 
-// removeBench removes what was stored. An interruption that has ended the load does not
-// end this; one that comes now does.
+// removeBench deletes the benchmark's files. It runs even if the load was interrupted; a new interruption stops it.
 func (a *app) removeBench(ctx context.Context, r *remote, conn *tiercel.Client, report *load.Report) error {
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)

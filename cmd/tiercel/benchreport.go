@@ -11,8 +11,7 @@ import (
 	"tiercel/cmd/tiercel/internal/load"
 )
 
-// printBench prints what a load came to, and failures on standard error, like those of
-// other verbs.
+// printBench prints the results, and failures on standard error, like those of other verbs.
 func (a *app) printBench(r *remote, server string, kept bool, report *load.Report) error {
 	if r.output == "json" {
 		return a.printJSON(struct {
@@ -72,7 +71,7 @@ func sumOf(list []load.Failure) (n uint64) {
 	return n
 }
 
-// benchLines are what a row has no room for.
+// benchLines returns the notes on a workload that do not fit into its row.
 func benchLines(w *load.Result) []string {
 	var out []string
 	for _, d := range w.Durability {
@@ -96,7 +95,7 @@ func benchLines(w *load.Result) []string {
 	return out
 }
 
-// durabilityLine says what an acknowledged write was worth when it was acknowledged.
+// durabilityLine describes how many copies were durable when writes were acknowledged.
 func durabilityLine(d load.Durability) string {
 	line := fmt.Sprintf("%d writes in tier %d: %d of %d copies durable when acknowledged", d.Writes, d.TierAchieved, d.CopiesDurable, d.CopiesWanted)
 	switch {

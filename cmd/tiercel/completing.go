@@ -16,15 +16,14 @@ import (
 const (
 	// completionTime is how long a shell waits for a server that does not answer.
 	completionTime = time.Second
-	// maxOffered bounds what is offered of a large directory.
+	// maxOffered limits the completions from a large directory.
 	maxOffered = 200
 )
 
-// offer is what a server knows that an argument could be. word is what has been typed.
+// offer fetches completions from a server. word is the text typed so far.
 type offer func(ctx context.Context, conn *tiercel.Client, c *command, word string) ([]string, cobra.ShellCompDirective)
 
-// asking makes a completion of an offer. Who waits at a prompt is told of no error: the
-// verb itself will say it.
+// asking turns an offer into a completion function. It ignores errors; the verb reports them when it runs.
 func (a *app) asking(what offer) cobra.CompletionFunc {
 	return func(c *command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTime)
@@ -52,7 +51,7 @@ func (a *app) asking(what offer) cobra.CompletionFunc {
 	}
 }
 
-// workerIDs are those of workers that have not left: nothing can be done with one that has.
+// workerIDs offers the workers that have not left.
 func workerIDs(ctx context.Context, conn *tiercel.Client, _ *command, _ string) (out []string, _ cobra.ShellCompDirective) {
 	list, err := conn.Workers(ctx)
 	if err != nil {
@@ -77,7 +76,7 @@ func tenantNames(ctx context.Context, conn *tiercel.Client, _ *command, _ string
 	return out, 0
 }
 
-// jobIDs are those that the verb can do something with.
+// jobIDs offers the jobs whose state suits the verb.
 func jobIDs(ctx context.Context, conn *tiercel.Client, c *command, _ string) (out []string, _ cobra.ShellCompDirective) {
 	list, err := conn.Jobs(ctx, "", "")
 	if err != nil {
@@ -100,7 +99,7 @@ func linkNames(ctx context.Context, conn *tiercel.Client, _ *command, _ string) 
 	return out, 0
 }
 
-// remotePaths are the files and directories that word may go on to, one level at a time.
+// remotePaths offers the files and directories that complete word, one level at a time.
 func remotePaths(ctx context.Context, conn *tiercel.Client, _ *command, word string) (out []string, directive cobra.ShellCompDirective) {
 	if word == "" {
 		word = "/"
@@ -119,7 +118,7 @@ func remotePaths(ctx context.Context, conn *tiercel.Client, _ *command, word str
 		}
 	}
 	if len(out) > 1 {
-		directive = 0 // the shell adds a space to one that is whole only
+		directive = 0 // the shell adds a space only after a unique match
 	}
 	return out, directive
 }

@@ -15,9 +15,8 @@ import (
 	"tiercel/messages"
 )
 
-// completeValues makes the completion verb say how it is used, and teaches it the
-// values of flags and arguments: those that are one of a few words, and those that the
-// server knows.
+// completeValues sets the help of the completion verb, and registers completions for flags and arguments: fixed words,
+// and names from the server.
 func (a *app) completeValues(root *command) {
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil && completion != root {
@@ -54,11 +53,11 @@ func (a *app) completeValues(root *command) {
 	walkCommands(root, func(c *command) {
 		for flag, values := range words {
 			if c.Flags().Lookup(flag) != nil {
-				// An error says that somebody has registered one already, which will know better.
+				// An error means that the flag already has a more specific completion.
 				_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 			}
 		}
-		if c.Flags().Lookup("server") != nil { // else they are flags of other kinds
+		if c.Flags().Lookup("server") != nil { // only client verbs can ask a server
 			_ = c.RegisterFlagCompletionFunc("tenant", a.asking(tenantNames))
 			if c.Flags().Lookup("from") != nil {
 				_ = c.RegisterFlagCompletionFunc("from", a.asking(workerIDs))
@@ -70,7 +69,7 @@ func (a *app) completeValues(root *command) {
 	})
 }
 
-// completeArguments knows the arguments of a verb by the names that its usage gives them.
+// completeArguments chooses a verb's completion by the argument names in its usage line.
 func (a *app) completeArguments(c *command) cobra.CompletionFunc {
 	names := strings.TrimPrefix(c.Use, c.Name())
 	switch first, more, _ := strings.Cut(strings.Trim(names, " []…"), " "); first {
@@ -104,8 +103,7 @@ func (a *app) completeArguments(c *command) cobra.CompletionFunc {
 	return nil
 }
 
-// completeTiers offers them as the first argument. What follows is on the server, so no
-// file of this machine.
+// completeTiers offers the tiers for the first argument, and no local files after it.
 func completeTiers(_ *command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -113,7 +111,7 @@ func completeTiers(_ *command, args []string, _ string) ([]string, cobra.ShellCo
 	return []string{"1\tcritical", "2\timportant", "3\trebuildable"}, cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeWorkloads offers those that are not there yet.
+// completeWorkloads offers the workloads that are not on the command line yet.
 func completeWorkloads(_ *command, args []string, _ string) (out []string, _ cobra.ShellCompDirective) {
 	for _, w := range load.Workloads() {
 		if !slices.Contains(args, string(w)) {
@@ -133,17 +131,17 @@ func firstThen(first, then cobra.CompletionFunc) cobra.CompletionFunc {
 	}
 }
 
-// first1 completes one argument, and offers nothing behind it.
+// first1 completes one argument, and offers nothing after it.
 func first1(only cobra.CompletionFunc) cobra.CompletionFunc {
 	return firstThen(only, cobra.NoFileCompletions)
 }
 
-// localFiles leaves it to the shell.
+// localFiles lets the shell complete local file names.
 func localFiles(*command, []string, string) ([]string, cobra.ShellCompDirective) {
 	return nil, cobra.ShellCompDirectiveDefault
 }
 
-// orLocal leaves it to the shell where there is nothing to offer.
+// orLocal falls back to local file names if remote offers nothing.
 func orLocal(remote cobra.CompletionFunc) cobra.CompletionFunc {
 	return func(c *command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		out, directive := remote(c, args, word)

@@ -71,7 +71,7 @@ shall differ. It asks no server.`,
 	}
 }
 
-// explainServer says how a node would run, and starts nothing.
+// explainServer prints a node's effective settings without starting it.
 func (a *app) explainServer(c *command, output string) error {
 	list, err := config.Explain(c.Flags(), a.environ)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// explanation is /cluster/placement/explain as a person is shown it.
+// explanation formats the answer of /cluster/placement/explain.
 type explanation api.Explanation
 
 func (a *app) explainCommand() *command {
@@ -98,8 +98,7 @@ func (e *explanation) print(out io.Writer) error {
 	return nil
 }
 
-// printWorkers shows how they stand. There are none in the answer to the token of one
-// tenant: how full and how busy they are sums up all of them.
+// printWorkers prints the workers' scores. The answer to a tenant's token has none, because they reflect all tenants.
 func (e *explanation) printWorkers(out io.Writer) error {
 	if len(e.Workers) == 0 {
 		if len(e.Choice) > 0 {
@@ -137,8 +136,7 @@ func (e *explanation) printWorkers(out io.Writer) error {
 	return t.Flush()
 }
 
-// printOpen shows the volumes that take writes now, by where they are. Their decisions
-// are much like the table above.
+// printOpen prints the open volumes, grouped by their workers.
 func (e *explanation) printOpen(out io.Writer) {
 	var places []string
 	on := map[string][]string{}

@@ -15,7 +15,7 @@ import (
 	"tiercel/cmd/tiercel/internal/transfer"
 )
 
-// usageError is a wrong way to call tiercel; hint says what to read.
+// usageError is an error in the command line. hint points to the help.
 type usageError struct {
 	err  error
 	hint string
@@ -24,10 +24,10 @@ type usageError struct {
 func (e *usageError) Error() string { return e.err.Error() }
 func (e *usageError) Unwrap() error { return e.err }
 
-// errReported ends a verb with status 1 that has already said why.
+// errReported ends a verb with status 1 after it has printed the reason itself.
 var errReported error = model.Errorf(model.CodeInternal, "", "not all is well; what is printed on standard output says more")
 
-// reported is errReported for who reads JSON and has not been told: as this error.
+// reported returns an errReported that carries a code and a message for JSON output.
 func reported(code model.Code, format string, args ...any) error {
 	if code == "" {
 		code = model.CodeInternal
@@ -41,8 +41,8 @@ func (e *reportedError) Error() string    { return e.err.Error() }
 func (e *reportedError) Unwrap() error    { return e.err }
 func (e *reportedError) Is(to error) bool { return to == errReported }
 
-// fail says why a command line came to nothing, and returns the exit status. usage: it
-// was wrong, and hint says what to read. With --output json the failure is JSON too.
+// fail prints an error, as JSON if asJSON is set, and returns the exit status. For a usage error, hint points to the
+// help.
 func (a *app) fail(err error, usage bool, hint string, asJSON bool) int {
 	status := exitFailed
 	if usage {
@@ -61,8 +61,7 @@ func (a *app) fail(err error, usage bool, hint string, asJSON bool) int {
 	return status
 }
 
-// byFlags tells a refusal of what was given by the names under which it was given: the
-// API has them for its own fields.
+// byFlags rewrites an API validation error so that it names flags instead of JSON fields.
 func byFlags(err error, names []struct{ field, flag string }) error {
 	var coded *model.Error
 	if !errors.As(err, &coded) {
@@ -75,7 +74,7 @@ func byFlags(err error, names []struct{ field, flag string }) error {
 		}
 	}
 	switch {
-	case len(problems) == 0 || len(problems) < len(coded.Details): // something else, too
+	case len(problems) == 0 || len(problems) < len(coded.Details): // not all have a flag
 		return errors.New(tiercel.Message(err))
 	case len(problems) == 1:
 		return errors.New(problems[0])
@@ -83,7 +82,7 @@ func byFlags(err error, names []struct{ field, flag string }) error {
 	return fmt.Errorf("%d problems, nothing was changed: %s", len(problems), strings.Join(problems, "; "))
 }
 
-// failJSON writes a failure on one line, in the form in which the API tells one.
+// failJSON writes an error on one line, in the API's format.
 func (a *app) failJSON(err error, usage bool, hint string) {
 	var wire struct {
 		Error struct {
@@ -115,18 +114,17 @@ func (a *app) failJSON(err error, usage bool, hint string) {
 		}
 	}
 	e.Message = strings.TrimSpace(e.Message)
-	// Standard error is gone if this fails, and with it who could be told.
+	// If standard error fails, there is nowhere to report it.
 	_ = json.NewEncoder(a.stderr).Encode(wire)
 }
 
-// wantsJSON reports whether a command line asks for JSON, also one that could not be
-// read as a whole.
+// wantsJSON reports whether a command line asks for JSON, even if parsing it failed.
 func (a *app) wantsJSON(c *command, args []string) bool {
 	output := c.Flags().Lookup("output")
 	if output != nil && output.Changed {
 		return output.Value.String() == "json"
 	}
-	// What cannot be parsed may stand before it, or the verb may be the one that is unknown.
+	// Parsing may have stopped before --output, or the verb may be unknown.
 	given := ""
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags = true

@@ -22,7 +22,7 @@ const defaultServer = "http://127.0.0.1:8880"
 // maxJobs bounds parallel transfers: each has a connection and a buffer.
 const maxJobs = 1024
 
-// remote are the flags of every verb that speaks to a server.
+// remote holds the flags of every verb that calls a server.
 type remote struct {
 	server, tenant, output string
 	access                 clientAccess
@@ -42,11 +42,11 @@ func (r *remote) addTo(flags *pflag.FlagSet) {
 	flags.BoolVarP(&r.quiet, "quiet", "q", false, "no progress and no notes")
 }
 
-// aboutFiles is for verbs about the files of a tenant. The others refuse --tenant, which
-// would change nothing that they do; TIERCEL_TENANT may be set for all.
+// aboutFiles enables --tenant for a verb that works on a tenant's files. Other verbs refuse the flag and ignore
+// TIERCEL_TENANT.
 func aboutFiles(flags *pflag.FlagSet) { flags.Lookup("tenant").Hidden = false }
 
-// addJobs is for verbs that do many things at once.
+// addJobs adds --jobs to a verb that works in parallel.
 func (r *remote) addJobs(flags *pflag.FlagSet) {
 	flags.IntVarP(&r.jobs, "jobs", "j", 16, "how many files at a time, `N` from 1 to 1024")
 }
@@ -71,8 +71,7 @@ func (a *app) connect(c *command, r *remote) (*tiercel.Client, error) {
 	return newClient(o)
 }
 
-// clientWords are what the command line calls the options of the client, and what the API
-// calls by its own names.
+// clientWords translates client options and API terms in error messages into flags.
 var clientWords = strings.NewReplacer(
 	"in Options.Server", "with --server", "Options.Server", "--server", "Options.Timeout", "--timeout",
 	"in Options.Authorities", "with --tls-ca", "Options.Certificate", "--tls-cert and --tls-key",
@@ -83,7 +82,7 @@ var clientWords = strings.NewReplacer(
 	"leave X-Tenant-ID out", "leave --tenant (or TIERCEL_TENANT) out",
 )
 
-// clientOptions checks the flags. More than one client can be made of them.
+// clientOptions validates the flags and returns the options for a client.
 func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 	a.fromEnvironment(c, map[string]*string{"server": &r.server, "tenant": &r.tenant, "output": &r.output})
 	if err := config.UnknownVariables(a.environ); err != nil {
@@ -114,7 +113,7 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 	return o, nil
 }
 
-// tenantElsewhere says where a verb wants the tenant, if it does.
+// tenantElsewhere returns a hint for a verb that takes the tenant as an argument, or "".
 func tenantElsewhere(c *command) string {
 	switch {
 	case c.Name() == "quota":
@@ -133,7 +132,7 @@ func newClient(o tiercel.Options) (*tiercel.Client, error) {
 	return made, nil
 }
 
-// inClear reports whether what is sent to a server leaves this machine unencrypted.
+// inClear reports whether traffic to any of the servers leaves this machine unencrypted.
 func inClear(servers string) bool {
 	return slices.ContainsFunc(strings.Split(servers, ","), func(server string) bool { return oneInClear(strings.TrimSpace(server)) })
 }

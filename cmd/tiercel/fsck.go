@@ -94,7 +94,7 @@ func fsckCatalog(r *fsck.Report) string {
 	return fmt.Sprintf("snapshot at %d, log %d to %d, checked at %d", r.Snapshot, r.LogFirst, r.LogLast, r.Applied)
 }
 
-// withCatalog: a check that had none has no snapshot either.
+// withCatalog reports whether the check could load a catalog.
 func withCatalog(r *fsck.Report) bool { return r.HoldsLog && (r.Incomplete == "" || r.Snapshot != 0) }
 
 func fsckFiles(r *fsck.Report) string {

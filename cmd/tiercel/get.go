@@ -60,7 +60,7 @@ were at one moment, whatever is written meanwhile.`,
 				return err
 			}
 			if args[1] == "-" {
-				r.quiet = true // standard output is the file's alone
+				r.quiet = true // standard output carries only the file
 			}
 			return a.report(&r, "fetched", true, sum)
 		},

@@ -14,7 +14,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// job is one of /cluster/jobs as a person is shown it.
+// job formats an entry of /cluster/jobs.
 type job api.Job
 
 func jobsOf(list []api.Job) []job {
@@ -25,7 +25,7 @@ func jobsOf(list []api.Job) []job {
 	return out
 }
 
-// goesOn reports whether it is at work, so that a speed means something.
+// goesOn reports whether the job is running.
 func (j *job) goesOn() bool { return !j.ended() && j.State != "paused" }
 
 func (j *job) ended() bool { return j.State == "done" || j.State == "cancelled" }
@@ -119,7 +119,7 @@ func (j *job) print(out io.Writer) error {
 	return printMoves(out, j.Moves)
 }
 
-// next is what is usually done after a job that has ended; empty: nothing.
+// next returns a hint at the usual next step after a finished job, or "".
 func (j *job) next() string {
 	if j.Kind != "drain" || j.State != "done" || len(j.Quarantined) > 0 {
 		return ""
@@ -144,7 +144,7 @@ func orDash(text string) string {
 	return text
 }
 
-// plan is what would be done, as a person is shown it.
+// plan formats the result of a dry run.
 type plan api.Plan
 
 func (p *plan) print(out io.Writer) error {
@@ -172,7 +172,7 @@ func (p *plan) print(out io.Writer) error {
 	return err
 }
 
-// printWarnings prints what the cluster cannot give after a change, a line each.
+// printWarnings prints one line for each warning.
 func printWarnings(out io.Writer, warnings []string) {
 	for _, w := range warnings {
 		fmt.Fprintln(out, "warning: "+w)
@@ -213,7 +213,7 @@ func parseRate(flag, text string) (int64, error) {
 	return n, nil
 }
 
-// leaves says what a job could not do; empty: nothing is known of that.
+// leaves describes the work that a job could not do, or returns "".
 func (j *job) leaves() string {
 	switch {
 	case j.State == "cancelled":
@@ -226,7 +226,7 @@ func (j *job) leaves() string {
 	return ""
 }
 
-// outcome is nil when a watched job has done all that it was for.
+// outcome returns an error if a watched job was cancelled or left work undone.
 func (j *job) outcome() error {
 	switch {
 	case j.State == "cancelled":

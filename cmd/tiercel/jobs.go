@@ -108,7 +108,7 @@ func (a *app) listJobs(c *command, r *remote, kind, state string, all bool) erro
 	return nil
 }
 
-// showJob prints the one job that is the answer.
+// showJob prints the job that ask returns.
 func (a *app) showJob(c *command, r *remote, ask func(context.Context, *tiercel.Client) (api.Job, error)) error {
 	one, raw, err := fetch(a, c, r, ask)
 	if err != nil || r.output == "json" {

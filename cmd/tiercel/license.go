@@ -92,7 +92,7 @@ func (a *app) verifyLicenseCommand() *command {
 	return cmd
 }
 
-// verifiedLicense is what can be said of a licence without a cluster.
+// verifiedLicense describes a licence without reference to a cluster.
 type verifiedLicense struct {
 	Level       string   `json:"level"`
 	State       string   `json:"state"`
@@ -107,7 +107,7 @@ type verifiedLicense struct {
 	Warnings    []string `json:"warnings"`
 }
 
-// shown is the licence in the form in which a cluster tells of its own.
+// shown converts the licence to the API's type.
 func (l *verifiedLicense) shown() *api.License {
 	out := &api.License{
 		Level: l.Level, State: l.State, ID: &l.ID, Customer: &l.Customer, IssuedAt: new(api.Timestamp(l.IssuedAt)), ExpiresAt: new(api.Timestamp(l.ExpiresAt)),

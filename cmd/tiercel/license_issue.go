@@ -13,7 +13,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// issuing is what 'license issue' was told.
+// issuing holds the flags of 'license issue'.
 type issuing struct {
 	licence        signed.Licence
 	level, keyFile string
@@ -105,8 +105,7 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	return text, nil
 }
 
-// unsigned is why a licence was not issued: the rules are those of a check, but nobody
-// has asked for one here.
+// unsigned returns an error's message without its operation, which would misleadingly say "verify licence".
 func unsigned(err error) string {
 	var e *model.Error
 	if errors.As(err, &e) {
@@ -115,7 +114,7 @@ func unsigned(err error) string {
 	return err.Error()
 }
 
-// readMoment reads a time, or a day of UTC: its first moment so many days later.
+// readMoment parses a time, or a date. A date means midnight UTC, plus days.
 func readMoment(flag, text string, days int) (time.Time, error) {
 	if day, err := time.Parse(time.DateOnly, text); err == nil {
 		return day.AddDate(0, 0, days), nil
@@ -127,12 +126,12 @@ func readMoment(flag, text string, days int) (time.Time, error) {
 	return t, nil
 }
 
-// lastMoment is the last second at which a licence is valid that is over at a moment.
+// lastMoment formats the last second before a licence expires.
 func lastMoment(expires time.Time) string {
 	return expires.Add(-time.Second).UTC().Format(time.RFC3339)
 }
 
-// levelList are the levels for people: a, b or c.
+// levelList formats the levels as "a, b or c".
 func levelList(conjunction string) string {
 	list := ""
 	for i, l := range license.Levels {

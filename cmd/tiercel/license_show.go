@@ -42,7 +42,7 @@ func expires(d *api.License) string {
 	return fmt.Sprintf("%s (valid through %s)", *d.ExpiresAt, lastMoment(at))
 }
 
-// licenseTable shows a licence. How many workers there are only a cluster can know.
+// licenseTable formats a licence. It includes the number of workers only if ofCluster is set.
 func licenseTable(d *api.License, ofCluster bool) string {
 	var b strings.Builder
 	row := func(name, format string, args ...any) {

@@ -21,7 +21,7 @@ const (
 	exitUsage  = 2
 )
 
-// app is what a verb may touch of the world around it.
+// app holds the standard streams and the environment of a verb.
 type app struct {
 	stdin   io.Reader
 	stdout  io.Writer
@@ -37,8 +37,8 @@ func main() {
 	os.Exit(a.run(ctx, os.Args[1:]))
 }
 
-// sameSignal is how long after the first signal others are taken for the same one: wrappers
-// such as timeout(1) signal the process and its group, and some pass on what they get.
+// sameSignal is how long further signals count as repeats of the first. Wrappers such as timeout(1) signal both the
+// process and its group.
 const sameSignal = time.Second
 
 // stopOnSignal returns a context that the first signal ends. A later one ends the process at

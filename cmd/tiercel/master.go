@@ -88,8 +88,7 @@ of rank 0 lets the best one lead again.`,
 	return cmd
 }
 
-// awaitMaster waits until a worker leads that the lead was handed to. While it changes
-// hands there is no master who could answer.
+// awaitMaster waits until the worker id is master. During the handover no master answers.
 func awaitMaster(ctx context.Context, conn *tiercel.Client, id string) (m api.Master, err error) {
 	const patience, pause = 15 * time.Second, 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -15,7 +15,7 @@ import (
 	"tiercel/cmd/tiercel/internal/transfer"
 )
 
-// isTerminal reports whether a person watches w.
+// isTerminal reports whether w is a terminal.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
@@ -62,7 +62,7 @@ func newBar(w io.Writer, verb string) *bar {
 	return b
 }
 
-// newJobBar is a bar for what somebody else does; it is drawn only when it is told to.
+// newJobBar returns a progress bar for a job of the cluster. It is drawn only when updated.
 func newJobBar(w io.Writer) *progressbar.ProgressBar {
 	return progressbar.NewOptions64(1, progressbar.OptionSetWriter(w), progressbar.OptionShowBytes(true), progressbar.OptionUseIECUnits(true),
 		progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30), progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(true),
@@ -78,7 +78,7 @@ func (b *bar) Moved(bytes int64) { b.moved.Add(bytes) }
 // Done implements transfer.Progress.
 func (b *bar) Done() { b.done.Add(1) }
 
-// draw cannot do more about a terminal that refuses than to leave it.
+// draw updates the bar, and ignores errors of the terminal.
 func (b *bar) draw() {
 	b.shown.Describe(fmt.Sprintf("%s %d/%d files", b.verb, b.done.Load(), b.files.Load()))
 	moved := max(0, b.moved.Load())
@@ -94,7 +94,7 @@ func (b *bar) finish() {
 	_ = b.shown.Clear()
 }
 
-// retryNote says that something is being repeated, and not too often.
+// retryNote prints a rate-limited note about retries.
 type retryNote struct {
 	a    *app
 	mu   sync.Mutex

@@ -13,7 +13,8 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// nothingOf reports that there is no such tenant: the server answers for any name.
+// nothingOf reports whether a tenant has no limit and no usage. The server answers for any name, so this means that it
+// is unknown.
 func nothingOf(q *api.Quota) bool {
 	return q.LimitBytes == nil && q.UsedBytes == 0 && q.ReservedBytes == 0 && q.Files == 0
 }
@@ -63,7 +64,7 @@ it go; - when it does not grow, or was not watched for long enough.`,
 	return cmd
 }
 
-// listQuotas prints how all tenants stand, or only one.
+// listQuotas prints the limits and usage of all tenants, or of one.
 func (a *app) listQuotas(c *command, r *remote, tenant string) error {
 	quotas, err := a.allQuotas(c, r, tenant)
 	switch {
@@ -171,7 +172,7 @@ func (a *app) removeQuotaCommand() *command {
 	return cmd
 }
 
-// changeQuota sets a limit, or takes it away, and confirms what is in force then.
+// changeQuota sets or removes a limit, and prints the result.
 func (a *app) changeQuota(c *command, r *remote, tenant string, limit *int64) error {
 	q, raw, err := fetch(a, c, r, func(ctx context.Context, conn *tiercel.Client) (api.Quota, error) {
 		return conn.SetQuota(ctx, tenant, limit)

@@ -151,7 +151,7 @@ func sameDir(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
-// recoverModes refuses flags that would be ignored: there are three things to do.
+// recoverModes refuses flags that do not apply to the chosen mode: recover, --worker or --export.
 func recoverModes(worker bool, export string, yes bool, imports []string, catalog string) error {
 	switch {
 	case export != "" && (worker || yes || len(imports) > 0 || catalog != ""):

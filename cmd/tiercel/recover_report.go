@@ -9,11 +9,11 @@ import (
 	"tiercel/cmd/tiercel/internal/config"
 )
 
-// shownWorkers bounds how many are named; JSON has all.
+// shownWorkers bounds the workers listed; JSON has all.
 const shownWorkers = 8
 
-// reportRecovery prints what was found, and with well what was done or could be. steps
-// are what to do next, in order.
+// reportRecovery prints the findings of a recovery. If well is set, it also prints the actions taken or planned. steps
+// are the operator's next steps.
 func (a *app) reportRecovery(r *recovery.Report, output string, well bool, steps []string) error {
 	if output == "json" {
 		return a.printJSON(r)
@@ -89,8 +89,7 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 	}
 }
 
-// countedFiles says how many files there are, in the same words wherever a directory is
-// looked at. Those of Tiercel itself are the checkpoints and the journal of its catalog.
+// countedFiles formats the file counts of a data directory. own counts the checkpoints and the journal.
 func countedFiles(files int64, tenants int, bytes, own int64) string {
 	return fmt.Sprintf("%d of %s with %s; and %d of Tiercel itself", files, counted(tenants, "tenant"), config.FormatBytes(bytes), own)
 }
@@ -106,7 +105,7 @@ func absent(r *recovery.Report) string {
 	return strings.Join(shown, ", ")
 }
 
-// dirNames lists directories of a report, of which none comes before another.
+// dirNames formats the names of directories whose order does not matter.
 func dirNames(dirs []recovery.DirReport) string {
 	all := make([]string, 0, len(dirs))
 	for _, d := range dirs {
@@ -125,7 +124,7 @@ const shownFound = 20
 const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers remove WORKER'. While it is away, what only it\n" +
 	"holds answers 503 and comes back with it; with --force that is lost. New, empty nodes may join at any time"
 
-// recoverSteps is in which order to start which nodes.
+// recoverSteps returns the instructions for starting the nodes after a recovery.
 func recoverSteps(r *recovery.Report) []string {
 	if r.Generation == 0 {
 		return workerSteps(r)
@@ -142,7 +141,7 @@ func recoverSteps(r *recovery.Report) []string {
 	return steps
 }
 
-// workerSteps is for nodes whose cluster goes on, or was recovered elsewhere: they make none.
+// workerSteps returns the instructions for nodes that join a running or already recovered cluster.
 func workerSteps(r *recovery.Report) []string {
 	return []string{
 		"see that the first node of the recovered or restored cluster runs, or the cluster that goes on without this one",
@@ -150,7 +149,7 @@ func workerSteps(r *recovery.Report) []string {
 	}
 }
 
-// oldVoter is what makes a node that voted in a life before a worker of the next.
+// oldVoter is the command that turns a former voter into a worker of the recovered cluster.
 const oldVoter = "tiercel recover --worker --discard-log --data-dir ITS-DIR --yes"
 
 func restoreSteps(r *recovery.Report) []string {

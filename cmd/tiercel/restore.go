@@ -89,7 +89,7 @@ look at a backup, start the node where no old node can reach it, without --join 
 const restoreWarning = `warning     the old cluster, if it still serves, is left alone. Join its nodes to this one only when it is
             given up: the first that comes ends all that voted in it.`
 
-// backupFile names a file of which a catalog can be read, as far as its first bytes tell.
+// backupFile returns the named file if its first bytes are those of a backup.
 func backupFile(op, name string) (recovery.Dir, error) {
 	info, err := os.Stat(name)
 	switch {

@@ -38,7 +38,7 @@ what is not a failure, such as that something is tried again, stands before it a
   tiercel status --server http://127.0.0.1:8880
   tiercel config keys`,
 		Args: unknownVerb,
-		// Flags of a verb that is none must not be what is complained about.
+		// For an unknown verb, report the verb and not its flags.
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		SilenceErrors:      true,
 		SilenceUsage:       true,
@@ -121,7 +121,7 @@ func wantArgs(least, most int, names string) cobra.PositionalArgs {
 	}
 }
 
-// checkTopics makes help of a verb that is none a wrong usage, as the verb itself is.
+// checkTopics makes help for an unknown verb a usage error.
 func checkTopics(root *command) {
 	root.InitDefaultHelpCmd()
 	for _, help := range root.Commands() {

@@ -15,7 +15,7 @@ import (
 	"tiercel/cmd/tiercel/internal/serve"
 )
 
-// ServerConfig is everything `tiercel server` was asked for, checked.
+// ServerConfig is the validated configuration of `tiercel server`.
 type ServerConfig = config.Server
 
 func (a *app) serverCommand() *command {
@@ -73,8 +73,7 @@ settings are wrong.`,
 	return cmd
 }
 
-// serve runs a node with profiles beside it if they are wanted. An end that
-// was asked for is no failure.
+// serve runs a node, and the profiling server if configured. A requested stop returns nil.
 func (a *app) serve(ctx context.Context, cfg ServerConfig) error {
 	log := newLogger(cfg, a.stderr)
 	for _, w := range cfg.Warnings() {

@@ -77,9 +77,8 @@ func configVersion(c *command, conn *tiercel.Client) (uint64, error) {
 	return now.Version, nil
 }
 
-// patchOf makes a JSON merge patch of KEY=VALUE arguments. The error tells all that is
-// wrong with them. A key that is not known here is for the server to judge, which may be
-// newer, unless there is something else that keeps it from being asked.
+// patchOf makes a JSON merge patch of KEY=VALUE arguments. The error lists all problems. Unknown keys alone are not an
+// error, because the server may be newer and know them.
 func patchOf(args []string) (api.ConfigChange, error) {
 	patch, given := api.ConfigChange{}, map[string]bool{}
 	var problems, unknown []string
@@ -148,8 +147,7 @@ func lay(patch map[string]any, key string, value any) error {
 	return nil
 }
 
-// settingValue reads a value of the kind that the key wants; how it fits the others the
-// server judges.
+// settingValue parses a value by the kind of its setting. The server checks it against the other settings.
 func settingValue(f settings.Setting, text string) (any, error) {
 	switch f.Kind {
 	case settings.Flag:

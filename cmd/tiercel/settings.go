@@ -82,7 +82,7 @@ func (a *app) showConfig(c *command, r *remote, key string) error {
 	if !known {
 		return &usageError{err: fmt.Errorf("there is no key %q%s", key, nearSettings(key, slices.Sorted(maps.Keys(values))))}
 	}
-	if why := idle[key]; why != "" { // not for the script that reads the value
+	if why := idle[key]; why != "" { // on standard error, so that scripts get only the value
 		fmt.Fprintf(a.stderr, "note: %s is %v and has no effect: %s\n", key, value, why)
 	}
 	if r.output == "json" {
@@ -92,8 +92,8 @@ func (a *app) showConfig(c *command, r *remote, key string) error {
 	return err
 }
 
-// nearSettings ends a refusal of an unknown key: with all keys that begin or end with
-// it, or else with the nearest, and without any with where they are listed.
+// nearSettings returns the hint for an unknown key: the keys that begin or end with it, or else the nearest key, or
+// else how to list them.
 func nearSettings(key string, known []string) string {
 	var near []string
 	for _, k := range known {

@@ -11,7 +11,7 @@ import (
 	"tiercel/internal/version"
 )
 
-// clusterStatus is /cluster/status as a person is shown it.
+// clusterStatus formats the answer of /cluster/status.
 type clusterStatus api.ClusterStatus
 
 func (a *app) statusCommand() *command {
@@ -55,7 +55,7 @@ parts are down.`,
 	return cmd
 }
 
-// table renders the status for a person, "unknown" for what was not answered.
+// table renders the status for a person, "unknown" for missing parts.
 func (s clusterStatus) table() string {
 	var b strings.Builder
 	row := func(name, format string, args ...any) {
@@ -118,7 +118,7 @@ func (s clusterStatus) workers() string {
 	return fmt.Sprintf("%d: %s", w.Total, strings.Join(states, ", "))
 }
 
-// debt is what copies are missing: "2.0 MiB of tier 1, for 7s at most".
+// debt describes the missing copies: "2.0 MiB of tier 1, for 7s at most".
 func (s clusterStatus) debt() string {
 	d := s.Replication
 	if d == nil {

@@ -51,7 +51,7 @@ same. New files go by the table of prefixes, which 'tiercel tier set' changes.`,
 	return cmd
 }
 
-// moveTier does one path or prefix, as often as the server wants to be asked.
+// moveTier moves one path or prefix, and repeats the request until the server is done.
 func moveTier(c *command, conn *tiercel.Client, path string, recursive bool, tier int, sum *api.Retiered) error {
 	kind, check := "path", model.CheckPath
 	if recursive {
@@ -105,15 +105,14 @@ func (a *app) reportTierMove(r *remote, tier int, sum *api.Retiered) error {
 	return reported(model.Code(first.Code), "%s could not be moved; the first: %s: %s", counted(len(sum.Failed), "file"), first.Path, first.Message)
 }
 
-// brakeHolds reports whether there is something to release. A status that does not say so
-// is of a node that cannot know.
+// brakeHolds reports whether the storm brake is engaged. It returns true if the status does not say.
 func brakeHolds(c *command, conn *tiercel.Client) (bool, error) {
 	var raw json.RawMessage
 	if _, err := conn.Status(tiercel.KeepRaw(c.Context(), &raw)); err != nil {
 		return false, err
 	}
 	var status struct {
-		Brake *struct{ Engaged *bool } `json:"storm_brake"` // pointers: what is missing is not false
+		Brake *struct{ Engaged *bool } `json:"storm_brake"` // pointers tell absent from false
 	}
 	if err := json.Unmarshal(raw, &status); err != nil {
 		return false, unreadableAnswer(err)

@@ -12,10 +12,10 @@ import (
 // maxShown bounds how many failures a person is shown.
 const maxShown = 50
 
-// report prints what a transfer came to; the error is errReported unless all
-// went well. Verb is past tense: "stored". moved: bytes and speed mean something.
+// report prints the summary of a transfer, and returns errReported if anything failed. verb is in the past tense:
+// "stored". moved adds bytes and speed.
 func (a *app) report(r *remote, verb string, moved bool, s transfer.Summary) error {
-	if r.output != "json" { // which has them in the result
+	if r.output != "json" { // the JSON result includes the failures
 		a.showFailures(s)
 	}
 	if !r.quiet {

@@ -69,7 +69,7 @@ its data is set aside in quarantine/ and it comes back as a new node.`,
 	return cmd
 }
 
-// takeoverDone is what the audit log keeps of it.
+// takeoverDone describes a takeover for the audit log.
 func takeoverDone(t *actors.Takeover) string {
 	done := fmt.Sprintf("made the only voter, at generation %d, fork %s, after log index %d; left behind %s", t.Generation, t.Fork, t.At, counted(len(t.Superseded), "member"))
 	if t.Left != nil {
@@ -78,7 +78,7 @@ func takeoverDone(t *actors.Takeover) string {
 	return done
 }
 
-// existingDir refuses a name in which a store would begin anew.
+// existingDir opens a data directory, or returns not_found if it has no node.yaml.
 func existingDir(op, dir string) (vfs.FS, error) {
 	if _, err := os.Stat(dir + "/node.yaml"); err != nil {
 		return nil, model.Errorf(model.CodeNotFound, op, "%s is no data directory of a node: %w", dir, err)
@@ -119,7 +119,7 @@ func (a *app) printTakeover(t *actors.Takeover, done bool) {
 	row("next", "nothing was changed; repeat with --yes when the old master is gone for good")
 }
 
-// takeoverCosts says what is given up, and how that could be kept.
+// takeoverCosts prints which data a takeover gives up, and how to keep it.
 func (a *app) takeoverCosts(t *actors.Takeover, done bool, row func(name, format string, args ...any)) {
 	switch {
 	case t.Left == nil:

@@ -172,7 +172,7 @@ them.`,
 	return cmd
 }
 
-// fields are what was given, for the request.
+// fields returns the change that the given flags describe.
 func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 	fields := api.TierChange{}
 	for _, number := range []struct{ flag, key, text string }{{"copies", "copies", f.copies}, {"min-copies", "min_copies", f.minCopies}} {

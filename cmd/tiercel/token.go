@@ -135,7 +135,7 @@ read-write may and no more.`,
 	return cmd
 }
 
-// parseExpiry reads an end; empty: never.
+// parseExpiry parses an expiry. An empty text means never.
 func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil

@@ -11,7 +11,7 @@ import (
 	tiercel "tiercel/clients/go"
 )
 
-// trouble is what is wrong and what to do about it, each for a line of its own.
+// trouble is a problem and its remedy.
 type trouble struct{ what, remedy string }
 
 // troubleOf splits a warning of the server, which is written "what is wrong; what to do".
@@ -62,7 +62,7 @@ func (s *clusterStatus) troubles() []trouble {
 	return all
 }
 
-// machineID is a host label that no person gave, and none recognises.
+// machineID matches an automatic host label, which means nothing to a person.
 var machineID = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
 // place is where a person finds a worker: "n-1 on host-2 (10.0.0.2:8892)".
@@ -76,7 +76,7 @@ func (w *worker) place() string {
 	return fmt.Sprintf("%s on %s (%s)", w.WorkerID, w.Host, w.Address)
 }
 
-// nameHosts adds to the names of workers in warnings where they are, if that can be had soon.
+// nameHosts adds host and address to the worker ids in warnings, if the server answers in time.
 func (s *clusterStatus) nameHosts(ctx context.Context, conn *tiercel.Client) {
 	if !strings.Contains(strings.Join(s.Warnings, " "), "n-") {
 		return

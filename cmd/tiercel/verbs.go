@@ -10,8 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// elsewhere are the verbs by which other tools call what ours do. ARGS stands for what was
-// given with them.
+// elsewhere maps the verbs of other tools to ours. ARGS stands for the given arguments.
 var elsewhere = map[string]string{
 	"upload": "put ARGS", "store": "put ARGS", "push": "put ARGS", "add": "put ARGS", "write": "put ARGS", "sync": "put ARGS",
 	"download": "get ARGS", "fetch": "get ARGS", "pull": "get ARGS", "cat": "get ARGS -", "read": "get ARGS -", "show": "get ARGS -",
@@ -28,7 +27,7 @@ var elsewhere = map[string]string{
 	"decommission": "drain ARGS", "balance": "rebalance", "snapshot": "backup ARGS", "export": "backup ARGS", "import": "restore ARGS",
 }
 
-// unknownVerb is the Args of the root command, which gets what begins with no verb of ours.
+// unknownVerb is the root command's Args function. It reports an unknown verb with a suggestion.
 func unknownVerb(c *command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -48,8 +47,7 @@ func unknownVerb(c *command, args []string) error {
 	return fmt.Errorf("unknown command %q; there are %s", word, strings.Join(verbsOf(c), ", "))
 }
 
-// explainValue says what a flag wants that got something else, or nothing; nil: err is
-// about something else.
+// explainValue explains a missing or invalid flag value. It returns nil for other errors.
 func explainValue(err error) error {
 	var missing *pflag.ValueRequiredError
 	if errors.As(err, &missing) {

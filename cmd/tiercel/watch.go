@@ -30,8 +30,7 @@ func (w *watch) check() error {
 	return nil
 }
 
-// watchJobs follows one job, or with an empty id all that have not ended, until the
-// last has. The error says what was not done.
+// watchJobs follows a job until it ends, or all active jobs if id is empty. The error says what was not done.
 func (a *app) watchJobs(c *command, r *remote, w *watch, id string) error {
 	err := a.followJobs(c, r, w, id)
 	if err != nil && c.Context().Err() != nil {
@@ -92,7 +91,7 @@ func (a *app) followJobs(c *command, r *remote, w *watch, id string) error {
 	}
 }
 
-// readJobs fetches one job, or all, each as a value and as it came.
+// readJobs fetches one job, or all, each as a value and as raw JSON.
 func readJobs(c *command, conn *tiercel.Client, id string) (jobs []job, raw []json.RawMessage, err error) {
 	var answer json.RawMessage
 	ctx := tiercel.KeepRaw(c.Context(), &answer)
@@ -127,7 +126,7 @@ func (a *app) newWatchView(r *remote) *watchView {
 	return v
 }
 
-// job says one line for each change; with a bar only when it has ended.
+// job prints a line for each change of a job. With a progress bar, it prints only the final one.
 func (v *watchView) job(j *job, raw json.RawMessage) error {
 	if v.bar != nil && !j.ended() {
 		return nil

@@ -17,7 +17,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// worker is one of /cluster/workers as a person is shown it.
+// worker formats an entry of /cluster/workers.
 type worker struct {
 	api.Worker
 	alive *bool // whether it answers; nil: it was not asked
@@ -88,7 +88,7 @@ func unreadableAnswer(err error) error {
 	return model.Errorf(model.CodeInternal, "read the answer", "it cannot be read; is this a Tiercel server? %w", err)
 }
 
-// orJSON prints an answer as it came.
+// orJSON returns err if it is not nil, and otherwise prints the raw answer.
 func (a *app) orJSON(answer json.RawMessage, err error) error {
 	if err != nil {
 		return err
@@ -134,10 +134,10 @@ func (w *worker) condition(now time.Time) string {
 	return w.State
 }
 
-// down: nothing has been heard of it for five intervals or more.
+// down reports whether the worker has missed five heartbeats or more.
 func (w *worker) down() bool { return w.State == "unreachable" || w.State == "decommissioned" }
 
-// silence is for how long nothing has been heard of a worker: " for 3m10s", or nothing.
+// silence describes how long a worker has been silent: " for 3m10s", or "".
 func (w *worker) silence(now time.Time) string {
 	since := w.SilentSince.Time()
 	if since.IsZero() {
@@ -146,7 +146,7 @@ func (w *worker) silence(now time.Time) string {
 	return " for " + max(0, now.Sub(since)).Round(time.Second).String()
 }
 
-// troubleOfWorkers is that some are down, and what to do.
+// troubleOfWorkers names the workers that are down, and the remedy.
 func troubleOfWorkers(workers []worker, unchecked bool) trouble {
 	var down []string
 	for _, w := range workers {
@@ -177,8 +177,8 @@ func troubleOfWorkers(workers []worker, unchecked bool) trouble {
 	return t
 }
 
-// askAlive asks each node itself, as there is no master that has heard of them. Whose
-// address for clients is not known stays as the catalog has it.
+// askAlive probes each node directly, for use when there is no master. A worker without a known HTTP address keeps its
+// state from the catalog.
 func askAlive(ctx context.Context, conn *tiercel.Client, workers []worker) {
 	var all sync.WaitGroup
 	limit := make(chan struct{}, 32)
@@ -277,7 +277,7 @@ answer says how much.
 			already, before := hasLeft(c.Context(), conn, args[0]), warningsNow(c.Context(), conn)
 			lost := ""
 			err = conn.RemoveWorker(c.Context(), args[0], false)
-			if force && model.CodeOf(err) == model.CodeConflict { // what keeps it from going is what is lost
+			if force && model.CodeOf(err) == model.CodeConflict { // the refusal names the data that is lost
 				lost, err = tiercel.Message(err), conn.RemoveWorker(c.Context(), args[0], true)
 			}
 			if err != nil {
@@ -311,7 +311,7 @@ func hasLeft(ctx context.Context, conn *tiercel.Client, id string) bool {
 	return err == nil && w.State == "left"
 }
 
-// warningsNow are those of the cluster's status; none when it cannot be had.
+// warningsNow returns the warnings of the cluster's status, or nil on an error.
 func warningsNow(ctx context.Context, conn *tiercel.Client) []string {
 	s, err := conn.Status(ctx)
 	if err != nil {
@@ -335,7 +335,7 @@ func fetch[T any](a *app, c *command, r *remote, ask func(context.Context, *tier
 	return answer, raw, err
 }
 
-// text is a string that may be null, as "".
+// text returns *s, or "" for nil.
 func text[S ~string](s *S) string {
 	if s == nil {
 		return ""

@@ -18,14 +18,14 @@ import (
 	"tiercel/cluster/model"
 )
 
-// caller is who sent a request, and whose files it is about.
+// caller is the sender of a request, with its tenant.
 type caller struct {
 	*files
 	who    *model.Principal
 	tenant string
 }
 
-// anonymous sends the requests that have no signature. It has no role.
+// anonymous is the principal of requests that have no signature. It has no role.
 var anonymous = &model.Principal{}
 
 // accessKey returns the key that a request is signed with, or "". The library has checked the signature.

@@ -19,24 +19,24 @@ import (
 const (
 	metaETag     = model.MetaHidden + "etag"     // MD5 of the content, or of the MD5s of its parts, "-" and their number
 	metaChecksum = model.MetaHidden + "checksum" // algorithm, ":", base64
-	metaRedirect = model.MetaHidden + "redirect" // of a website, which nobody serves here
+	metaRedirect = model.MetaHidden + "redirect" // website redirect; stored but not served
 	metaTags     = model.MetaHidden + "tags"     // as a query
 	metaUpload   = model.MetaHidden + "upload"   // that it was made of
 
-	// Of a part whose checksum is of another kind than that of its object will be: its checksum of defaultKind.
+	// metaDefaultSum is a part's additional checksum of defaultKind, if its own checksum is of another kind.
 	metaDefaultSum = model.MetaHidden + "crc64"
 
-	// Of an upload that is under way: what its file will be.
+	// In the record of an upload, these describe the future object.
 	metaBucket = model.MetaHidden + "bucket"
 	metaKey    = model.MetaHidden + "key"
 	metaTier   = model.MetaHidden + "tier"
 	metaAsked  = model.MetaHidden + "asked"
-	metaKind   = model.MetaHidden + "kind" // of the checksum that each part has; empty: as it comes
-	metaFull   = model.MetaHidden + "full" // the checksum of the object will be of its content, not of those of its parts
+	metaKind   = model.MetaHidden + "kind" // checksum kind required of each part; empty: any
+	metaFull   = model.MetaHidden + "full" // the object's checksum covers its content, not the parts' checksums
 )
 
-// etagOf returns the ETag of a file, in quotes. One that was not stored by S3 has no MD5; clients know by the "-" that
-// it is none.
+// etagOf returns the ETag of a file, in quotes. A file that was not stored through S3 has no MD5; the "-" tells clients
+// not to compare it with one.
 func etagOf(row *messages.FileRow) string {
 	if etag := row.Meta[metaETag]; etag != "" {
 		return `"` + etag + `"`
@@ -44,13 +44,13 @@ func etagOf(row *messages.FileRow) string {
 	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.Crc32C)
 }
 
-// attributes are what S3 keeps beside the content of an object.
+// attributes are the headers and metadata of an object.
 type attributes struct {
 	metadata                                                               map[string]string
 	encoding, disposition, language, cacheControl, expires, redirect, tags *string
 }
 
-// meta is how they are stored, as the HTTP API stores its own.
+// meta converts the attributes to file metadata, in the same form as the HTTP API.
 func (a *attributes) meta() map[string]string {
 	meta := make(map[string]string, len(a.metadata)+1)
 	for name, value := range a.metadata {
@@ -92,7 +92,7 @@ func plainEncoding(value *string) *string {
 	return &joined
 }
 
-// shown is the metadata that clients gave a file, without what was kept of its headers.
+// shown returns the user metadata of a file, without stored headers and hidden entries.
 func shown(row *messages.FileRow) map[string]string {
 	out := make(map[string]string)
 	for name, value := range row.Meta {
@@ -119,7 +119,7 @@ func contentType(row *messages.FileRow) *string {
 	return &row.ContentType
 }
 
-// storageClass is what a client asked for; the library passes it on for copies only.
+// storageClass returns the requested storage class; the library passes it on for copies only.
 func storageClass(ctx context.Context) string {
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
 		return string(request.Request.Header.Peek("X-Amz-Storage-Class"))
@@ -161,7 +161,7 @@ var contentMeta = []string{
 	metaETag, metaChecksum, metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums,
 }
 
-// sameContent is the metadata of a file that only its content has.
+// sameContent returns the entries of a file's metadata that are named in contentMeta.
 func sameContent(row *messages.FileRow) map[string]string {
 	out := make(map[string]string)
 	for _, name := range contentMeta {

@@ -69,7 +69,7 @@ func endOnce(body io.Reader) io.Reader {
 	})
 }
 
-// mendTrailer removes the extra line feed that minio-go sends behind the checksum in a signed trailer. S3 accepts it,
+// mendTrailer removes the extra line feed that minio-go sends after the checksum in a signed trailer. S3 accepts it,
 // but the library takes it for a part of the checksum.
 func (r *request) mendTrailer(body io.Reader) io.Reader {
 	const odd = "=\n\r\nx-amz-trailer-signature:" // every checksum ends with padding

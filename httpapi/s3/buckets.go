@@ -18,7 +18,7 @@ import (
 
 const bucketsDir = model.RecordsDir + "buckets/"
 
-// need refuses a bucket that is not there. A directory that was made by other means than S3 is one, too.
+// need returns an error if a bucket does not exist. A directory created outside S3 counts as a bucket.
 func (c *caller) need(ctx context.Context, bucket string) error {
 	_, err := c.record(ctx, bucket)
 	return err
@@ -39,7 +39,7 @@ func (f *files) bucket(ctx context.Context, bucket string) (*caller, error) {
 	return c, err
 }
 
-// ListBuckets lists the buckets that were made, and the directories of the tenant that could be one.
+// ListBuckets lists the buckets that were made, and the directories of the tenant with valid bucket names.
 func (f *files) ListBuckets(ctx context.Context, in s3response.ListBucketsInput) (out s3response.ListAllMyBucketsResult, err error) {
 	c, err := f.caller(ctx, model.RoleReadOnly)
 	if err != nil {
@@ -142,7 +142,7 @@ func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
 	return f.failure(err)
 }
 
-// What follows the library asks before it serves a request, or clients ask to find out what a bucket has.
+// The library calls some of the following methods before a request; clients call them to inspect a bucket.
 
 // GetObjectLockConfiguration says that there is none.
 func (f *files) GetObjectLockConfiguration(_ context.Context, bucket string) ([]byte, error) {

@@ -15,8 +15,7 @@ import (
 	"tiercel/messages"
 )
 
-// CopyObject stores the content of one object as another. With REPLACE and nothing but itself as its source an object
-// gets other attributes, and its content stays where it is.
+// CopyObject stores the content of one object as another. A copy onto itself with REPLACE changes only the attributes.
 func (f *files) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (out s3response.CopyObjectOutput, err error) {
 	row, err := f.copyObject(ctx, &in, &out)
 	if err != nil {
@@ -110,7 +109,7 @@ func copyAttributes(
 	}
 	meta = with(meta, nil)
 	if !replaces {
-		delete(meta, metaRedirect) // it is of one object alone
+		delete(meta, metaRedirect) // a redirect is not copied
 	}
 	if in.TaggingDirective == types.TaggingDirectiveReplace {
 		if err := checkTags(in.Tagging); err != nil {
@@ -144,7 +143,7 @@ func (c *caller) source(ctx context.Context, header string, owner *string, condi
 	return path, row, backend.EvaluatePreconditions(etagOf(row), *modified(row), conditions)
 }
 
-// change gives a file other attributes.
+// change replaces the attributes of a file.
 func (c *caller) change(ctx context.Context, path string, row *messages.FileRow, kind string, meta map[string]string) (*messages.FileRow, error) {
 	dir, name := path[:strings.LastIndexByte(path, '/')], path[strings.LastIndexByte(path, '/')+1:]
 	return c.compose(ctx, &messages.ComposeFile{Directory: dir, Parts: []*messages.ComposePart{{Name: name, Version: row.Version}}, File: &messages.FileAttributes{
@@ -165,7 +164,7 @@ func (c *caller) restore(ctx context.Context, path string, row *messages.FileRow
 	}, nil
 }
 
-// compose makes a file of others and returns its row.
+// compose joins files into one and returns its row.
 func (c *caller) compose(ctx context.Context, m *messages.ComposeFile) (*messages.FileRow, error) {
 	m.File.ContentType, m.File.Meta = strings.Clone(m.File.ContentType), owned(m.File.Meta)
 	result, err := c.Store.Compose(ctx, m)

@@ -91,7 +91,7 @@ func (c *caller) describeParts(
 	return page, nil
 }
 
-// partMarker returns the number of the part behind which a page begins.
+// partMarker returns the number of the part after which a page begins.
 func partMarker(text *string) (int, error) {
 	behind, err := strconv.ParseUint(cmp.Or(backend.GetStringFromPtr(text), "0"), 10, 31)
 	if err != nil {

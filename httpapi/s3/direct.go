@@ -190,7 +190,7 @@ func (f *files) putDirectly(r *request, hasMeta bool) (served bool, err error) {
 	if err != nil {
 		return true, f.refuseDirectly(r, err)
 	}
-	if !ended { // bytes behind a trailer must not be taken for the next request
+	if !ended { // bytes after a trailer must not be taken for the next request
 		if _, _ = raw(make([]byte, 1)); !ended {
 			r.http.SetConnectionClose()
 		}

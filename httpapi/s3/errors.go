@@ -11,7 +11,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// codes are the errors of S3 for ours. Clients repeat what has a status of 500 or more.
+// codes maps our error codes to S3's. Clients retry a status of 500 or more.
 var codes = map[model.Code]struct {
 	code   string
 	status int
@@ -31,8 +31,7 @@ var codes = map[model.Code]struct {
 	model.CodeClusterFull:          {"InsufficientStorage", http.StatusInsufficientStorage},
 }
 
-// failure makes an error of S3 of one of ours. What the library has said itself, of a body that does not have its
-// checksum for instance, stays.
+// failure converts an error to an S3 error. The library's own errors, such as a checksum mismatch, pass unchanged.
 func (f *files) failure(err error) error {
 	if err == nil {
 		return nil

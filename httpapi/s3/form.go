@@ -47,7 +47,7 @@ func (r *request) serveForm(library fasthttp.RequestHandler) {
 }
 
 // formFile ends the file of a form at the next boundary. The library reads on to the last one, and would make the
-// fields behind the file, such as a submit button, a part of the object.
+// fields after the file, such as a submit button, a part of the object.
 func (r *request) formFile(rest io.Reader) (io.Reader, error) {
 	_, parameters, err := mime.ParseMediaType(r.header("Content-Type"))
 	if err != nil {

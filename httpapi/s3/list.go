@@ -51,7 +51,7 @@ func (f *files) list(ctx context.Context, l listing) (*page, error) {
 	}
 	bucket, root, p := l.bucket, "/"+l.bucket+"/", &page{}
 	if possible := model.CheckStoredPrefix(root+l.prefix) == nil; l.most <= 0 || !possible {
-		return p, nil // nothing begins so
+		return p, nil // no key can match
 	}
 	req := &messages.List{
 		Prefix: root + l.prefix, Delimiter: strings.Clone(l.delimiter), After: root + l.after, Limit: uint32(l.most), Of: l.of,
@@ -115,7 +115,7 @@ func keysWanted(most *int32) int32 {
 	return min(*most, defaultKeys)
 }
 
-// ListObjects lists a bucket as clients of the first version want it: the next page begins behind a key.
+// ListObjects is version 1 of the listing, in which the next page begins after a key.
 func (f *files) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (out s3response.ListObjectsResult, err error) {
 	prefix, delimiter, marker := backend.GetStringFromPtr(in.Prefix), backend.GetStringFromPtr(in.Delimiter), backend.GetStringFromPtr(in.Marker)
 	most := keysWanted(in.MaxKeys)

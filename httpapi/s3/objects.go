@@ -59,7 +59,7 @@ func (c *caller) stat(ctx context.Context, path string) (*messages.FileRow, erro
 	return c.statVersion(ctx, path, "")
 }
 
-// object begins a request for an object that is there.
+// object authorizes a request for an existing object, and returns its path and row.
 func (f *files) object(ctx context.Context, bucket, key, version string, needs model.Role) (*caller, string, *messages.FileRow, error) {
 	c, err := f.caller(ctx, needs)
 	if err != nil {
@@ -128,7 +128,7 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	return c.put(ctx, body.into(req))
 }
 
-// unheeded refuses what a client believes to get, and would not: locks and encryption.
+// unheeded refuses requests for object locks and encryption, which would otherwise be silently ignored.
 func unheeded(ctx context.Context, lock bool) error {
 	if lock {
 		return s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
@@ -157,7 +157,8 @@ func (c *caller) put(ctx context.Context, req *model.PutRequest) (*messages.File
 	return reply.Row, reply.Result.Err("put")
 }
 
-// conditions has a write judged when it is applied. An ETag stands for the version that has it now.
+// conditions adds If-Match and If-None-Match to a write, for the catalog to check. An ETag is resolved to the current
+// version.
 func (c *caller) conditions(ctx context.Context, path string, match, noneMatch *string, req *model.PutRequest) error {
 	if noneMatch != nil {
 		if *noneMatch != "*" {
@@ -192,7 +193,7 @@ type reading struct {
 	head         *s3.HeadObjectOutput
 }
 
-// read judges a GET or HEAD, and describes the object.
+// read validates a GET or HEAD, and describes the object.
 func (f *files) read(ctx context.Context, in *s3.HeadObjectInput) (*reading, error) {
 	version := backend.GetStringFromPtr(in.VersionId)
 	c, path, row, err := f.object(ctx, *in.Bucket, *in.Key, version, model.RoleReadOnly)

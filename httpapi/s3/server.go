@@ -24,7 +24,7 @@ import (
 	"tiercel/messages"
 )
 
-// Region is what clients must sign for; they do so if nobody tells them otherwise.
+// Region is the region that clients must sign for. It is their default.
 const Region = "us-east-1"
 
 // Store is what this package needs of the node behind it. Errors are *model.Error.
@@ -40,7 +40,7 @@ type Store interface {
 	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error)
 	// Extents returns all extents of the version that row describes.
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
-	// Compose makes a file of the content of others, which are gone then; nothing is copied.
+	// Compose joins files into a new one and removes them. No content is copied.
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
@@ -49,7 +49,7 @@ type Store interface {
 	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
 }
 
-// Keys finds who signs with an access key, and the secret key that belongs to it. Its errors are unauthenticated.
+// Keys looks up the secret key and the principal of an access key. Its errors are unauthenticated.
 type Keys interface {
 	Key(access string, now time.Time) (secret string, who *model.Principal, err error)
 }
@@ -60,13 +60,13 @@ type Config struct {
 	Keys   Keys
 	Domain string // buckets are also its subdomains; empty: only paths name buckets
 	Log    *slog.Logger
-	// Refused is told of each request that is refused for who sent it; nil: nobody is.
+	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(name, method, path, from, code string)
 }
 
-// New returns what answers all requests.
+// New returns the handler for all S3 requests.
 func New(cfg Config) (fasthttp.RequestHandler, error) {
-	// The library has an account that may do everything. Nobody knows its keys.
+	// The library requires a root account. Give it random keys that nobody knows.
 	var secret [64]byte
 	_, _ = rand.Read(secret[:]) // never fails (crypto/rand)
 	root := middlewares.RootUserConfig{Access: hex.EncodeToString(secret[:32]), Secret: hex.EncodeToString(secret[32:])}
@@ -145,7 +145,7 @@ func (a accounts) GetUserAccount(access string) (auth.Account, error) {
 // ResolveAccounts accepts all principals of a policy. checkPolicy checks them, because it knows the tenant.
 func (accounts) ResolveAccounts([]string) ([]string, error) { return nil, nil }
 
-// audit reports err to Config.Refused if it refuses a request for who sent it.
+// audit reports err to Config.Refused if it is an authentication or authorization failure.
 func (f *files) audit(ctx *fasthttp.RequestCtx, path string, err error) {
 	if err == nil || f.Refused == nil {
 		return

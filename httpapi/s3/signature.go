@@ -47,7 +47,7 @@ func (a *authorization) signs(name []byte) bool {
 }
 
 // verified reports whether a request has a valid signature of its path, query and headers exactly as they arrived.
-// False is no refusal: the library also accepts requests that must first be brought into canonical form.
+// False does not mean invalid: the library also accepts requests that must first be brought into canonical form.
 func (f *files) verified(r *request, a *authorization) bool {
 	date := r.header("X-Amz-Date")
 	at, err := time.Parse(amzDateLayout, date)

@@ -48,7 +48,7 @@ func (f *files) ListParts(ctx context.Context, in *s3.ListPartsInput) (out s3res
 	for _, part := range parts {
 		number, err := strconv.Atoi(part.Path[strings.LastIndexByte(part.Path, '/')+1:])
 		if err != nil {
-			continue // somebody else's file
+			continue // not a part
 		}
 		out.Parts = append(out.Parts, s3response.Part{PartNumber: number, ETag: etagOf(part.Row), Size: int64(part.Row.SizeBytes), LastModified: *modified(part.Row)})
 		if about.ChecksumAlgorithm != "" {
