@@ -1,6 +1,5 @@
-// Package store has no code; below it lies everything that a node remembers. Each package owns one
-// subject and its part of the data directory, and decides nothing about placement, generations or
-// replication.
+// Package store has no code; its subpackages hold the durable state of a node. Each package owns one subject and its
+// part of the data directory, and decides nothing about placement, generations or replication.
 //
 //	vfs       the file system below all others: real, simulated or failing
 //	kv        the ordered index in memory, where the catalog lives
@@ -12,15 +11,15 @@
 // They import each other only downwards: datadir uses wal and snapshot, snapshot uses kv, and all
 // but kv use vfs.
 //
-// What holds for all that write files:
-//   - What a call with sync acknowledged survives a power loss; a record or an entry that was not
-//     acknowledged is afterwards whole or absent.
+// All packages that write files guarantee:
+//   - Data acknowledged by a call with sync survives a power loss. An unacknowledged record or entry is either complete
+//     or absent afterwards.
 //   - A failed Sync poisons its writer for good. Bytes that can be read but may never have reached
 //     the disk are written again before they count as durable.
 //   - A new name is durable only after its directory was synced; a replaced file is complete and
 //     synced before the rename.
-//   - Every byte that comes back is covered by a checksum. Every decoder is strict, bounded and
-//     never panics. Damage is a model.Error that names file, offset and what to do.
+//   - Every byte read is covered by a checksum. Every decoder is strict, bounded and never panics. Damage is a
+//     model.Error that names file, offset and what to do.
 //   - Nothing that holds data is deleted because it is damaged.
-//   - No clock, no goroutine, no map order: the same calls do the same things.
+//   - They are deterministic: they use no clock, start no goroutine and do not depend on map order.
 package store

@@ -18,7 +18,7 @@ type Master struct{ children []Child }
 // New makes the actor; its children start in this order.
 func New(children []Child) *Master { return &Master{children: children} }
 
-// Receive starts the children; their failures are the supervisor's business.
+// Receive starts the children. The runtime restarts them after a failure.
 func (m *Master) Receive(ctx *runtime.Context, msg any) {
 	if _, ok := msg.(*actor.Started); ok {
 		for _, c := range m.children {

@@ -13,7 +13,7 @@ type Child struct {
 	Producer runtime.Producer
 }
 
-// Config is what the node is told by the tree.
+// Config configures the node actor.
 type Config struct {
 	// Member decides whether this node may take part. It runs alone at first.
 	Member   Child
@@ -31,7 +31,7 @@ type Node struct {
 	term     uint64 // of the running tree
 	ending   bool   // the running tree was told to stop
 	wanted   uint64 // term of the tree that should run, 0: none
-	// stopping: the end of the master tree is part of the node's own end.
+	// stopping is set while the node shuts down, so that no new master tree is started.
 	stopping bool
 }
 
@@ -48,7 +48,7 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 		n.onAdmitted(ctx)
 	case *messages.LeadershipChanged:
 		n.onLeadership(ctx, m)
-	case *messages.MasterReady: // of the log: why there is none
+	case *messages.MasterReady: // from the log: the reason why there is no master
 		ctx.Send(ctx.Runtime().Local(n.cfg.MemberPath), m)
 	case *actor.Terminated:
 		n.onTerminated(ctx, m)
@@ -57,7 +57,7 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// onAdmitted starts the rest, once: a member that was restarted says it again.
+// onAdmitted starts the other children. It ignores the repeated Admitted of a restarted member actor.
 func (n *Node) onAdmitted(ctx *runtime.Context) {
 	if n.admitted || n.stopping {
 		return
@@ -68,8 +68,8 @@ func (n *Node) onAdmitted(ctx *runtime.Context) {
 	}
 }
 
-// onLeadership starts the master tree when an entry of the own term is applied,
-// and stops all of it as soon as the lead is lost or out of contact.
+// onLeadership starts the master tree when an entry of the leader's own term is applied, and stops it as soon as this
+// node no longer leads.
 func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged) {
 	n.wanted = 0
 	if m.Leading && m.OwnTermApplied {
@@ -91,7 +91,7 @@ func (n *Node) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 	}
 }
 
-// settle moves towards the wanted tree: stop the wrong one, start the right one.
+// settle stops a master tree of the wrong term, and starts the wanted one once none is running.
 func (n *Node) settle(ctx *runtime.Context) {
 	switch {
 	case n.stopping:

@@ -17,8 +17,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// counter adds one for each request and answers when the sum is durable. One write
-// is under way at a time; whoever comes meanwhile goes with the next.
+// counter adds one for each request and answers when the sum is durable. One write is under way at a time; requests
+// that arrive meanwhile share the next.
 type counter struct {
 	file    vfs.File
 	sum     uint64

@@ -40,7 +40,7 @@ type Dir struct {
 // the start in node.yaml. A new directory is for a node that joins a cluster if joins is set, and else for one that
 // founds a cluster.
 //
-// Errors are model.Error: invalid_argument if the format version is another, conflict if the directory has other files,
+// Errors are model.Error: invalid_argument if the format version differs, conflict if the directory has other files,
 // unavailable if another process uses it or it cannot be written, cluster_full, and corrupt if a necessary part is
 // damaged or missing.
 func Open(fsys vfs.FS, random io.Reader, joins bool) (*Dir, error) {

@@ -7,11 +7,10 @@ import (
 	"github.com/tidwall/buntdb"
 )
 
-// buntIndex is Index over buntdb in memory. buntdb's own file and its expiry are
-// not used: durability is the log's and the snapshots' (docs/design.md "The log").
+// buntIndex is Index over buntdb in memory. buntdb's own file and its expiry are not used: the log and the snapshots
+// provide durability (docs/design.md "The log").
 //
-// With a store in memory and no expiry buntdb can only fail on wrong use, which
-// is a broken invariant of this file: such an error is a panic.
+// In memory and without expiry, buntdb fails only if this file misuses it, so its errors are panics.
 type buntIndex struct {
 	db   *buntdb.DB
 	tx   *buntdb.Tx // between Begin and End
@@ -19,8 +18,8 @@ type buntIndex struct {
 	walk *indexWalk // under way
 }
 
-// NewIndex makes an empty index. Its memory, and the ticker that buntdb keeps,
-// are freed when it is no longer used; it is an io.Closer for those who know.
+// NewIndex makes an empty index. Its memory, and the ticker that buntdb keeps, are freed by the garbage collector. The
+// index also implements io.Closer to free them at once.
 func NewIndex() Index { return newBuntIndex() }
 
 func newBuntIndex() *buntIndex {

@@ -10,7 +10,7 @@ type Index interface {
 	Set(key, value string) (previous string, replaced bool)
 	// Delete removes key and returns what it held.
 	Delete(key string) (previous string, deleted bool)
-	// Ascend calls fn for each pair with from <= key, in order, until fn says no.
+	// Ascend calls fn for each pair with from <= key, in order, until fn returns false.
 	Ascend(from string, fn func(key, value string) bool)
 	// Len is the number of keys.
 	Len() int

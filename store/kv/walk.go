@@ -11,14 +11,13 @@ func (x *buntIndex) Snapshot() Walk {
 	return x.walk
 }
 
-// indexWalk walks an index in key order while it is written to. A write to a key
-// that the walk has not reached saves what was there first; the walk returns
-// that instead. So its cost is what it returns plus what is written meanwhile.
+// indexWalk walks an index in key order while it is written to. The first write to a key that the walk has not reached
+// saves the old value, and the walk returns that value. The extra cost is proportional to the writes during the walk.
 type indexWalk struct {
 	index  *buntIndex
 	cursor string // keys below it have been returned
 	before map[string]preimage
-	saved  keyHeap // the keys of before that existed
+	saved  keyHeap // keys in before that existed when the walk began
 	done   bool
 }
 
@@ -63,7 +62,7 @@ func (w *indexWalk) Next(maxBytes int) []Pair {
 		if !more {
 			return false
 		}
-		// A key that was written has its pre-image among the saved, or is new.
+		// Skip a changed key: it is either new, or emitted from saved with its old value.
 		if _, changed := w.before[key]; !changed {
 			more = emit(key, value)
 		}
@@ -78,7 +77,7 @@ func (w *indexWalk) Next(maxBytes int) []Pair {
 	return pairs
 }
 
-// emitSaved returns the lowest saved key with what it held.
+// emitSaved emits the lowest saved key with its old value.
 func (w *indexWalk) emitSaved(emit func(key, value string) bool) bool {
 	key := heap.Pop(&w.saved).(string)
 	old := w.before[key]

@@ -9,8 +9,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// A piece of the archive that is not a snapshot's: magic "TCJ1" 4, unpacked length 4,
-// crc32c of the unpacked bytes 4, s2 block. Numbers are little-endian.
+// Format of a piece of the commit journal, with sizes in bytes: magic "TCJ1" 4, unpacked length 4, crc32c of the
+// unpacked bytes 4, s2 block. Numbers are little-endian.
 const (
 	archiveMagic  = 0x314a4354 // "TCJ1"
 	archiveHeader = 12
@@ -27,7 +27,7 @@ func PackArchive(raw []byte) []byte {
 	return append(out, s2.Encode(nil, raw)...)
 }
 
-// UnpackArchive is the inverse of PackArchive; corrupt when it is not whole.
+// UnpackArchive is the inverse of PackArchive. It returns corrupt if the piece is damaged.
 func UnpackArchive(p []byte) ([]byte, error) {
 	raw, err := unpackArchive(p)
 	if err != nil {

@@ -13,8 +13,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// ReadPiece reads up to most bytes of a snapshot's file at offset, for
-// another node, and says how many the whole has.
+// ReadPiece reads up to most bytes of a snapshot's file at offset, for another node, and also returns the file's size.
 //
 // not_found: there is no such snapshot (any more); invalid_argument: offset lies
 // beyond its end.
@@ -47,8 +46,8 @@ func fetchedName(index uint64) string {
 	return path.Join(files.TmpDir, "fetched-"+path.Base(fileName(index)))
 }
 
-// WritePiece adds a piece of another node's snapshot to a temporary file;
-// the one at offset 0 begins it anew. Nothing is durable before Adopt.
+// WritePiece adds a piece of another node's snapshot to a temporary file. A piece at offset 0 starts a new file.
+// Nothing is durable before Adopt.
 func WritePiece(fsys vfs.FS, index, offset uint64, data []byte) error {
 	const op = "fetch snapshot"
 	name := fetchedName(index)
@@ -69,8 +68,8 @@ func WritePiece(fsys vfs.FS, index, offset uint64, data []byte) error {
 	return nil
 }
 
-// Adopt verifies a fetched snapshot as a whole and puts it, durably, among
-// our own. corrupt: it is not intact; nothing has changed then.
+// Adopt verifies a fetched snapshot and durably moves it into snapshots/. If it is damaged, Adopt returns corrupt and
+// changes nothing.
 func Adopt(fsys vfs.FS, index uint64) error {
 	const op = "adopt snapshot"
 	name := fetchedName(index)

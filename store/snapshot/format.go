@@ -66,8 +66,8 @@ func parseName(name string) (uint64, bool) {
 	return index, ok && err == nil && len(digits) == 20
 }
 
-// appendBlock appends a block with payload, and sealBlock does so for a payload
-// that is already behind the room for the block's header.
+// appendBlock appends a block with the given payload. sealBlock fills in the header of a block whose payload is already
+// in place.
 func appendBlock(buf []byte, magic uint32, payload []byte) []byte {
 	start := len(buf)
 	buf = append(buf, make([]byte, blockHeader)...)
@@ -147,8 +147,8 @@ func appendPair(buf []byte, p kv.Pair) []byte {
 	return append(buf, p.Value...)
 }
 
-// unpackChunk verifies limits and returns the pairs of a chunk's payload, and
-// its unpacked bytes, for which raw is used if it is large enough.
+// unpackChunk verifies limits and returns the pairs of a chunk's payload, and its unpacked bytes. It reuses raw if it
+// is large enough.
 func unpackChunk(payload, raw []byte) (pairs []kv.Pair, unpacked []byte, err error) {
 	if len(payload) < chunkHeader {
 		return nil, nil, errChunkForm
@@ -194,6 +194,5 @@ func cutPair(p []byte) (kv.Pair, []byte, error) {
 	return kv.Pair{Key: both[:key], Value: both[key:]}, p[end:], nil
 }
 
-// FirstIndex is where the log of a founder begins: its first snapshot, empty and naming
-// it as the only voter, stands there.
+// FirstIndex is the index of a founder's first snapshot, which is empty and names the founder as the only voter.
 const FirstIndex = 1

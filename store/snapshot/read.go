@@ -13,10 +13,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Load reads the snapshot at index and hands its pairs to fn, chunk by
-// chunk in key order. Every chunk is verified before fn sees it; the whole only
-// at the end, so that after an error what fn has seen must be thrown away. An
-// error of fn ends the reading and is returned as it is.
+// Load reads the snapshot at index and hands its pairs to fn, chunk by chunk in key order. Every chunk is verified
+// before fn sees it, but the file as a whole is verified only at the end. After an error the caller must discard all
+// pairs. An error of fn ends the reading and is returned as it is.
 //
 // not_found: there is none; corrupt: it is damaged, with the offset.
 func Load(fsys vfs.FS, index uint64, fn func([]kv.Pair) error) (Meta, error) {
@@ -28,8 +27,8 @@ func LoadFile(fsys vfs.FS, name string, fn func([]kv.Pair) error) (Meta, error) 
 	return loadFile(fsys, name, anyIndex, fn)
 }
 
-// IsFile reports whether a file begins as a snapshot does. One that cannot be
-// read is taken for one: loading it says why.
+// IsFile reports whether a file starts like a snapshot. It returns true for an unreadable file, so that loading it
+// reports the cause.
 func IsFile(fsys vfs.FS, name string) bool {
 	f, err := fsys.OpenReadOnly(name)
 	if err != nil {
@@ -44,7 +43,7 @@ func IsFile(fsys vfs.FS, name string) bool {
 	return err != nil || le.Uint32(magic[:]) == headerMagic
 }
 
-// anyIndex is for a file whose name says nothing of its index.
+// anyIndex makes loadFile accept a snapshot of any index.
 const anyIndex = 1<<64 - 1
 
 func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) (Meta, error) {
@@ -82,7 +81,7 @@ func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) 
 	return meta, nil
 }
 
-// Verify reads a snapshot to its end and tells whether it is intact.
+// Verify reads a snapshot to its end and returns an error if it is damaged.
 func Verify(fsys vfs.FS, index uint64) (Meta, error) {
 	return Load(fsys, index, func([]kv.Pair) error { return nil })
 }
@@ -161,7 +160,7 @@ func (r *reader) chunk(payload []byte) error {
 		return err
 	}
 	r.raw = raw[:cap(raw)]
-	_, _ = r.hash.Write(raw) // a hash takes everything
+	_, _ = r.hash.Write(raw) // never fails
 	for i := range pairs {
 		if r.pairs > 0 && pairs[i].Key <= r.last {
 			return errChunkOrder

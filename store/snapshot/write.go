@@ -24,7 +24,7 @@ type Writer struct {
 	tmp    string
 	file   vfs.File
 	offset int64
-	failed error // the first failure; only Abort is left then
+	failed error // the first failure; only Abort may follow
 	done   bool
 
 	raw, packed []byte
@@ -66,8 +66,8 @@ func (w *Writer) write(p []byte) error {
 	return nil
 }
 
-// WriteChunk appends pairs, whose keys follow those before, in one chunk or a
-// few. After an error only Abort is left.
+// WriteChunk appends pairs in one or more chunks. Their keys must ascend and follow all earlier keys. After an error,
+// call only Abort.
 func (w *Writer) WriteChunk(pairs []kv.Pair) error {
 	const op = "write snapshot"
 	if w.failed != nil {
@@ -112,14 +112,14 @@ func (w *Writer) writeChunk(count int) error {
 	le.PutUint32(packed[blockHeader:], uint32(count))
 	le.PutUint32(packed[blockHeader+4:], uint32(len(w.raw)))
 	sealBlock(packed, chunkMagic)
-	_, _ = w.hash.Write(w.raw) // a hash takes everything
+	_, _ = w.hash.Write(w.raw) // never fails
 	w.chunks++
 	w.raw = w.raw[:0]
 	return w.write(packed)
 }
 
-// Finish writes the trailer and gives the snapshot its name, all durable. A
-// snapshot of the same index is replaced. After an error only Abort is left.
+// Finish writes the trailer and gives the snapshot its name, all durable. A snapshot of the same index is replaced.
+// After an error, call only Abort.
 func (w *Writer) Finish() error {
 	if w.failed != nil {
 		return w.failed
@@ -147,8 +147,8 @@ func (w *Writer) Finish() error {
 	return w.failed
 }
 
-// Abort removes what an unfinished snapshot has left. After a Finish that
-// succeeded, and when called again, it does nothing.
+// Abort removes the temporary file of an unfinished snapshot. After a Finish that succeeded, and when called again, it
+// does nothing.
 func (w *Writer) Abort() error {
 	if w.failed == nil && w.done {
 		return nil
@@ -164,14 +164,13 @@ func (w *Writer) Abort() error {
 	return errors.Join(err, files.IgnoreMissing(w.fs.Remove(w.tmp)))
 }
 
-// Gone reports whether somebody deleted a snapshot that this process relies on.
+// Gone reports whether the file of the snapshot at index is missing.
 func Gone(fsys vfs.FS, index uint64) bool {
 	_, err := fsys.Stat(fileName(index))
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// List returns the indexes of the snapshots, the newest last. Whether
-// they are intact only Verify and Load tell.
+// List returns the indexes of the snapshots, the newest last. It does not verify them.
 func List(fsys vfs.FS) ([]uint64, error) {
 	names, err := fsys.List(files.SnapshotsDir)
 	if errors.Is(err, fs.ErrNotExist) {

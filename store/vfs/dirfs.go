@@ -25,8 +25,8 @@ const (
 // DirFS is the real file system below one root directory.
 type DirFS struct{ root string }
 
-// NewDirFS uses root, which is made when it is absent. Errors are model.Error
-// (unavailable) and say what stands in the way.
+// NewDirFS returns the file system below root, and creates root if it is missing. Errors are model.Error and name the
+// cause.
 func NewDirFS(root string) (*DirFS, error) {
 	const op = "open data directory"
 	abs, err := filepath.Abs(root)
@@ -217,8 +217,7 @@ const (
 	maxLockFile = 1 << 10
 )
 
-// LockHolder returns what the file of a lock says about the process that holds it, or held it
-// last; "" if it says nothing.
+// LockHolder returns the current or last holder recorded in a lock file, or "" if there is none.
 func LockHolder(fsys FS, name string) string {
 	text, err := ReadFile(fsys, name, maxLockFile)
 	if err != nil || !strings.HasPrefix(string(text), holderMark) {
@@ -227,8 +226,8 @@ func LockHolder(fsys FS, name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// Lock implements FS with flock; a lock held elsewhere is syscall.EWOULDBLOCK. The root directory is
-// locked, too: it protects a process whose lock file somebody has deleted.
+// Lock implements FS with flock; a lock held elsewhere is syscall.EWOULDBLOCK. The root directory is locked, too, in
+// case the lock file is deleted while the process runs.
 func (d *DirFS) Lock(name string) (io.Closer, error) {
 	p, err := d.path("lock", name)
 	if err != nil {
@@ -250,7 +249,7 @@ func (d *DirFS) Lock(name string) (io.Closer, error) {
 		return nil, &fs.PathError{Op: "lock", Path: path.Base(name), Err: errors.Join(err, locked.Close())}
 	}
 	host, _ := os.Hostname()
-	// Only for people: the lock holds without it, on a full disk for example.
+	// The text is informational. The lock works without it, for example on a full disk.
 	if f.Truncate(0) == nil {
 		_, _ = fmt.Fprintf(f, "%s%d on %s\n", holderMark, os.Getpid(), host)
 	}
@@ -273,14 +272,14 @@ func (l lockedFiles) Close() error { return errors.Join(l[0].Close(), l[1].Close
 // dirFile is an open real file.
 type dirFile struct {
 	*os.File
-	opened fs.FileInfo // which file it is, not how it stands
+	opened fs.FileInfo // used only to identify the file
 }
 
 // A write of at least writebackFrom bytes is handed to the disk at once, in pieces of writebackBytes.
 const writebackFrom, writebackBytes = 256 << 10, 1 << 20
 
 // WriteAt implements File. The disk works on the first pieces of a large write while the rest is copied, so the next
-// Sync has less to do, and holds up the syncs of other files for less long.
+// Sync has less to do, and delays the syncs of other files less.
 func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
 	if len(p) < writebackFrom {
 		return f.File.WriteAt(p, offset)

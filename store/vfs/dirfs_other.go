@@ -4,7 +4,7 @@ package vfs
 
 import "golang.org/x/sys/unix"
 
-// fdatasync where there is none: the whole fsync.
+// fdatasync falls back to fsync.
 func fdatasync(fd int) error { return unix.Fsync(fd) }
 
 // startWriteback does nothing: only Linux has a call for it.

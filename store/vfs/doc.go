@@ -4,8 +4,7 @@
 //
 // What they promise:
 //   - The three behave alike: one conformance suite runs on all of them.
-//   - Contents survive a power loss after Sync, and names after SyncDir of their directory.
-//     Nothing else does for certain.
+//   - Contents survive a power loss after Sync, and names after SyncDir of their directory. Nothing else is guaranteed.
 //   - MemFS and FaultFS do the same things for the same calls and the same seed.
 //
 // Read vfs.go first (the interface), then memfs_crash.go (what a crash may do).

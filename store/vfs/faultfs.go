@@ -31,17 +31,16 @@ const (
 	FaultTruncate FaultOp = "truncate"
 )
 
-// FaultRule is one line of a fault script: the operations it matches, how many
-// of them pass first, how many then fail, and how. Of several rules that match,
-// the first with something to do acts.
+// FaultRule is one line of a fault script: the operations it matches, how many of them pass first, how many then fail,
+// and how. If several rules match, the first one that is due applies.
 type FaultRule struct {
 	Op    FaultOp
 	Match string // glob over the whole name, or over the base name if it has no slash; empty: any
 	After int    // matching operations that pass first
 	Times int    // then this many fail; 0: all
 
-	// One of these; none is Err: EIO.
-	Err        error // returned without effect (a sync loses what it should have made durable)
+	// Set one of these. The default is Err with EIO.
+	Err        error // returned instead of the operation; a sync also loses the unsynced writes
 	ShortWrite bool  // writes a part and returns io.ErrShortWrite
 	BitFlip    bool  // a read returns, or a write stores, one bit flipped; no error
 	NoSpace    bool  // writes a part and returns syscall.ENOSPC; other operations only the error
@@ -277,8 +276,7 @@ func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 	return 0, r.err(FaultWrite, f.name)
 }
 
-// Sync implements File. When it fails what it should have made durable is lost,
-// where the file beneath can say so (MemFS).
+// Sync implements File. On a MemFS, an injected failure also makes the unsynced writes non-durable for good.
 func (f *faultFile) Sync() error {
 	if err := f.fs.check(FaultSync, f.name); err != nil {
 		if inner, ok := f.File.(interface{ failSync() }); ok {

@@ -16,14 +16,12 @@ import (
 // ErrCrashed is what every operation on a MemFS returns once it has crashed.
 var ErrCrashed = errors.New("the simulated machine has crashed")
 
-// memDefaultCapacity is what Usage tells while SetCapacity has said nothing.
+// memDefaultCapacity is the size that Usage reports if no capacity is set.
 const memDefaultCapacity = 1 << 40
 
-// MemFS is a file system in memory that keeps account of what a crash may take:
-// contents since the last good Sync, and directory entries since the last
-// SyncDir of their directory. Crash (memfs_crash.go) makes the next start's view.
-// It is safe for concurrent use, and the same calls with the same seed do the
-// same things. Directories cannot be renamed.
+// MemFS is a file system in memory that tracks what a crash may lose: contents since the last good Sync, and directory
+// entries since the last SyncDir of their directory. Crash (memfs_crash.go) returns the state after a crash. It is safe
+// for concurrent use, and the same calls with the same seed do the same things. Directories cannot be renamed.
 type MemFS struct {
 	mu       sync.Mutex
 	random   *rand.Rand
@@ -75,11 +73,9 @@ func (m *MemFS) SetCapacity(bytes int64) {
 	m.capacity = bytes
 }
 
-// FailNextSync lets the next n Syncs of files whose name matches fail with EIO.
-// What they should have made durable can still be read, but neither a later Sync
-// nor anything short of writing it again makes it survive a power loss.
-// match is a glob over the whole name, or over the base name if it has no slash.
-// With n 0 none fails any more, whatever it matches.
+// FailNextSync lets the next n Syncs of files whose name matches fail with EIO. The unsynced bytes stay readable, but a
+// later Sync does not make them durable unless they are written again. match is a glob over the whole name, or over the
+// base name if it has no slash. An n of 0 cancels all pending failures.
 func (m *MemFS) FailNextSync(match string, n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,8 +95,7 @@ func (m *MemFS) Mutations() int {
 	return int(m.mutations)
 }
 
-// do runs one operation under the lock. A mutating one counts, and crashes the
-// file system when its turn has come.
+// do runs one operation under the lock. It counts mutating operations and triggers the crash set by CrashAfter.
 func (m *MemFS) do(op, name string, mutating bool, fn func() error) error {
 	m.mu.Lock()
 	var crash func()
@@ -199,7 +194,7 @@ func (m *MemFS) open(name string, writable bool) (File, error) {
 	return f, nil
 }
 
-// Remove implements FS. An empty directory goes at once and for good.
+// Remove implements FS. Removing an empty directory is durable at once.
 func (m *MemFS) Remove(name string) error {
 	return m.do("remove", name, true, func() error {
 		dir, dirName, base, err := m.lookup(name)

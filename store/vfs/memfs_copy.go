@@ -1,7 +1,7 @@
 package vfs
 
-// Copy returns the disk as it is at this moment: what a snapshot of a virtual machine, or `cp -a`
-// of a running node's directory, has. This one goes on. Locks are not copied.
+// Copy returns a copy of the current state, like a snapshot of a virtual machine or `cp -a` of a running node's
+// directory. The original stays usable. Locks are not copied.
 func (m *MemFS) Copy() *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// CrashAfter makes the n-th mutating operation from now (1: the next) fail with
-// ErrCrashed and without effect, and every operation after it. fn, if not nil,
-// is called once, outside all locks, when that happens. 0 takes the order back.
+// CrashAfter makes the n-th mutating operation from now (1: the next) fail with ErrCrashed and without effect, and
+// every operation after it. fn, if not nil, is called once, outside all locks, when that happens. An n of 0 cancels the
+// crash.
 func (m *MemFS) CrashAfter(n int, fn func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -20,16 +20,16 @@ func (m *MemFS) CrashAfter(n int, fn func()) {
 // Crash ends this file system and returns what the next start finds; every
 // later operation on this one fails with ErrCrashed.
 //
-// powerLoss false is the end of the process: all that was written is there, and
-// what was not durable still is not. powerLoss true is the end of the machine:
+// Without powerLoss only the process dies: all writes are visible, and unsynced ones are still not durable. With
+// powerLoss:
 //   - each entry change (create, rename, remove) whose directory was not synced
 //     is kept or lost; a rename is kept or lost as a whole;
 //   - each 4 KiB block written since the last good Sync is kept, dropped, or torn
 //     in 512-byte sectors, and the size is the old, the new, or one between;
-//   - what a failed Sync should have made durable is dropped.
+//   - writes whose Sync failed are dropped.
 //
-// random decides (nil: the file system's own); the same state and seed give the
-// same result. It may be called again for another outcome of the same moment.
+// random makes these choices; if nil, the file system's own source does. The same state and seed give the same result.
+// Call Crash again for another outcome of the same crash.
 func (m *MemFS) Crash(random *rand.Rand, powerLoss bool) *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -47,7 +47,7 @@ func (m *MemFS) Crash(random *rand.Rand, powerLoss bool) *MemFS {
 	return next
 }
 
-// endProcess copies everything, the account of what is not durable included.
+// endProcess copies all state to next, including which writes are not durable.
 func (m *MemFS) endProcess(next *MemFS) {
 	copies := map[*memInode]*memInode{}
 	copyOf := func(n *memInode) *memInode {
@@ -79,7 +79,7 @@ func (m *MemFS) endProcess(next *MemFS) {
 	next.used = m.used
 }
 
-// losePower builds next from what is durable and, by chance, some of the rest.
+// losePower builds next from the durable state and a random part of the rest.
 func (m *MemFS) losePower(random *rand.Rand, next *MemFS) {
 	durable := map[string]map[string]*memInode{}
 	for name, dir := range m.dirs {
@@ -106,7 +106,7 @@ func (m *MemFS) losePower(random *rand.Rand, next *MemFS) {
 	}
 }
 
-// apply makes the halves of op that are not yet durable so in dirs.
+// apply applies the pending halves of op to dirs.
 func (op memEntryOp) apply(dirs map[string]map[string]*memInode) {
 	if op.fromName != "" {
 		delete(dirs[op.fromDir], op.fromName)
@@ -144,7 +144,7 @@ func (m *MemFS) syncDir(dir string) {
 	m.pending = slices.DeleteFunc(m.pending, func(op memEntryOp) bool { return op.fromName == "" && op.toName == "" })
 }
 
-// withoutDir forgets what is pending in a directory that is gone.
+// withoutDir drops the pending changes of a removed directory.
 func withoutDir(pending []memEntryOp, dir string) []memEntryOp {
 	for i := range pending {
 		if pending[i].fromDir == dir {
@@ -157,7 +157,7 @@ func withoutDir(pending []memEntryOp, dir string) []memEntryOp {
 	return slices.DeleteFunc(pending, func(op memEntryOp) bool { return op.fromName == "" && op.toName == "" })
 }
 
-// afterPowerLoss is the file as the disk has it: a new inode, all durable.
+// afterPowerLoss returns a new inode with the content that survives a power loss.
 func (n *memInode) afterPowerLoss(random *rand.Rand) *memInode {
 	size := n.sizeAfterPowerLoss(random)
 	data := make([]byte, max(size, int64(len(n.data))))
@@ -208,7 +208,7 @@ func putBlock(data []byte, block int64, old []byte) {
 	clear(dst[copy(dst, old):])
 }
 
-// tearBlock puts some sectors of old back, and cuts inside one.
+// tearBlock reverts random sectors of a block to old, some of them only in part.
 func tearBlock(random *rand.Rand, data []byte, block int64, old []byte) {
 	from := block * MemBlock
 	if from >= int64(len(data)) {

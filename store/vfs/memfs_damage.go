@@ -2,8 +2,7 @@ package vfs
 
 import "io/fs"
 
-// Damage flips every bit of one byte of a file, in memory and so on disk, as a disk
-// does that lies. Nobody is told.
+// Damage silently inverts one byte of a file, to simulate corruption on disk.
 func (m *MemFS) Damage(name string, offset int64) error {
 	return m.do("damage", name, false, func() error {
 		dir, _, base, err := m.lookup(name)

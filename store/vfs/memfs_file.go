@@ -14,9 +14,8 @@ const (
 	memSector = 512
 )
 
-// memInode is a file's contents with an account of what is not yet durable.
-// dirty and lost hold, by block number, what the disk still has (nil: nothing).
-// A block is in at most one of them; in neither, disk and data agree.
+// memInode is a file's contents and their durability. dirty and lost hold, by block number, the old bytes that are
+// still on disk (nil if none). A block is in at most one of them. All other blocks are durable.
 type memInode struct {
 	data        []byte
 	durableSize int64
@@ -29,7 +28,7 @@ type memInode struct {
 	modified    time.Time
 }
 
-// touch notes that a block is about to change and keeps what the disk has of it.
+// touch marks a block as dirty before it changes, and saves its on-disk content.
 func (n *memInode) touch(block int64) {
 	if _, ok := n.dirty[block]; ok {
 		return
@@ -78,15 +77,14 @@ func (n *memInode) synced() {
 		n.durableSize = size
 	}
 	for block := range n.dirty {
-		// A block that is written back takes the size on disk along.
+		// Writing a block back also extends the size on disk to cover it.
 		n.durableSize = max(n.durableSize, min(size, (block+1)*MemBlock))
 	}
 	clear(n.dirty)
 	n.sizeDirty, n.lowSize = false, size
 }
 
-// syncFailed is what the kernel does when writing back fails: the pages are
-// marked clean, nobody will write them again.
+// syncFailed mimics the kernel after a failed writeback: it marks the pages clean, so they are never written.
 func (n *memInode) syncFailed() {
 	for block, old := range n.dirty {
 		n.lost[block] = old
@@ -218,7 +216,7 @@ func (f *memFile) Sync() error {
 	})
 }
 
-// failSync is Sync with the outcome that FaultFS wants.
+// failSync applies the effect of a failed Sync, for FaultFS.
 func (f *memFile) failSync() {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()

@@ -33,13 +33,13 @@ type FS interface {
 	Stat(name string) (FileInfo, error)
 	// SyncDir makes creations, renames and removals in a directory durable.
 	SyncDir(dir string) error
-	// Usage is the size and the space left to us of the file system, in bytes.
+	// Usage returns the file system's size and available space, in bytes.
 	Usage() (total, free int64, err error)
 	// Lock takes an exclusive lock that dies with the process.
 	Lock(name string) (io.Closer, error)
 }
 
-// FileInfo is what Stat tells.
+// FileInfo is the result of Stat.
 type FileInfo struct {
 	Size    int64
 	ModTime time.Time
@@ -63,12 +63,11 @@ type File interface {
 	Linked() error
 }
 
-// ErrUnlinked says that somebody deleted or replaced a file that is in use, or moved or
-// unmounted its directory.
+// ErrUnlinked means that an open file was deleted or replaced, or that its directory was moved or unmounted.
 var ErrUnlinked = errors.New("the file was deleted or replaced while it was in use, or its directory was moved or unmounted")
 
-// IsDiskFailure reports whether an error comes from a disk that does not work, and
-// not from one that is full, from damaged bytes, or from a file that is not there.
+// IsDiskFailure reports whether err indicates a broken disk, as opposed to a full disk, corrupt content or a missing
+// file.
 func IsDiskFailure(err error) bool {
 	for _, failure := range []error{syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE} {
 		if errors.Is(err, failure) {

@@ -9,9 +9,9 @@ import (
 	"tiercel/store/internal/files"
 )
 
-// ReadAside is ReadBody from any copy that lies here under the number of a volume, those that were set
-// aside included. The checksum tells which one has the record. Nothing is suspected of damage for it. Error: not_found
-// if none has it.
+// ReadAside is like ReadBody, but tries every local copy with the volume's id, including those in quarantine. The
+// checksum identifies the right record, and a mismatch marks no copy as suspect. It returns not_found if no copy has
+// the record.
 func (v *Store) ReadAside(id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64) ([]byte, error) {
 	const op = "read what was set aside"
 	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to || to > model.MaxExtentBytes {

@@ -16,9 +16,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Check reads a copy from its beginning to its end, in pieces, and tells
-// whether its bytes are what was sealed. Reading and settling it go on meanwhile.
-// It belongs to one goroutine at a time.
+// Check reads a whole copy in steps and verifies it against its seal. The copy can be read and settled meanwhile. A
+// Check is not safe for concurrent use.
 type Check struct {
 	volumes *Store
 	vol     *volume
@@ -63,13 +62,13 @@ func (v *Store) OpenCheck(id model.VolumeID) (*Check, error) {
 	return c, nil
 }
 
-// TotalBytes is how much there is to read.
+// TotalBytes returns the number of bytes to check.
 func (c *Check) TotalBytes() uint64 { return c.end }
 
-// ReadBytes is how far it is.
+// ReadBytes returns the number of bytes checked so far.
 func (c *Check) ReadBytes() uint64 { return c.at }
 
-// Step reads up to most bytes and returns how many it was, and whether it has seen enough.
+// Step checks about most bytes. It returns the number read, and whether the check reached the end or found damage.
 func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	if !c.meta.sealed {
 		return c.stepRecords(uint64(max(most, 1)))
@@ -78,7 +77,7 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	err = vfs.ReadFull(c.file, p, int64(c.at))
 	switch {
 	case err == nil:
-		_, _ = c.hash.Write(p) // a hash takes everything
+		_, _ = c.hash.Write(p) // never fails
 		c.at += uint64(len(p))
 		return uint64(len(p)), c.at == c.end, nil
 	case errors.Is(err, io.ErrUnexpectedEOF):
@@ -91,7 +90,7 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	return 0, true, files.Error(model.CodeUnavailable, "check volume", fmt.Sprintf("volume %d cannot be read at byte %d", c.vol.id, c.at), err)
 }
 
-// stepRecords verifies whole records, most bytes of them or one more than that.
+// stepRecords verifies whole records until it has read at least most bytes or reaches the end.
 func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 	size, err := c.file.Size()
 	if err != nil {
@@ -117,7 +116,7 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 	return c.at - from, c.at >= c.end, nil
 }
 
-// scan verifies every record, and says what is wrong with the first that is.
+// scan verifies every record and sets c.cause to the first damage found.
 func (c *Check) scan() error {
 	err := scanRecords(c.file, c.vol.id, c.end, func(uint64, Record, Placed) error { return nil })
 	if model.CodeOf(err) == model.CodeCorrupt || errors.Is(err, syscall.EIO) {
@@ -126,9 +125,9 @@ func (c *Check) scan() error {
 	return err
 }
 
-// Finish ends the check. When all was read it remembers the verdict with the copy,
-// durably if the disk lets us, and returns what is wrong; empty if nothing is, or if
-// the copy became another one meanwhile. Cancelled, it judges nothing.
+// Finish ends the check and returns a description of the damage. That is empty if the copy is intact, was replaced
+// meanwhile, or the check was cancelled. The result of a complete check is stored with the copy, durably if the disk
+// allows.
 func (c *Check) Finish(cancelled bool) (cause string, err error) {
 	if c.meta.sealed && c.cause == "" && !cancelled {
 		if sum := c.hash.Sum128().Bytes(); sum != c.meta.digest {
@@ -152,7 +151,7 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 func (c *Check) remember() error {
 	state, meta := c.vol.snapshot(), c.vol.meta
 	if state.Damage == c.cause || c.cause == "" && !meta.damaged {
-		return nil // found sound, as it was; other damage is not ours to clear
+		return nil // no change; a check clears only damage that a check found
 	}
 	c.vol.publish(state.End, state.Watermark, c.cause)
 	if meta.damaged == (c.cause != "") {
@@ -162,10 +161,10 @@ func (c *Check) remember() error {
 	return files.Error(model.CodeUnavailable, "check volume", fmt.Sprintf("the meta of volume %d cannot be written", c.vol.id), c.vol.saveMeta(c.volumes.fs, meta))
 }
 
-// maxSuspects bounds what is remembered between two looks.
+// maxSuspects limits the suspects kept between two calls of TakeSuspects.
 const maxSuspects = 1000
 
-// suspect notes that a read of a copy did not match.
+// suspect records that a read of a copy found corruption.
 func (v *Store) suspect(id model.VolumeID) {
 	v.suspectMu.Lock()
 	defer v.suspectMu.Unlock()
@@ -177,7 +176,7 @@ func (v *Store) suspect(id model.VolumeID) {
 	}
 }
 
-// TakeSuspects returns the copies of which reads did not match since the last call.
+// TakeSuspects returns the copies in which reads found corruption since the last call.
 func (v *Store) TakeSuspects() []model.VolumeID {
 	v.suspectMu.Lock()
 	defer v.suspectMu.Unlock()

@@ -3,11 +3,11 @@
 //
 // Store has all copies, and a Writer appends to an open one. Their promises:
 //   - AppendBatch places all records of a batch or none. With sync they survive a power loss.
-//   - A read returns the bytes that were written, or an error that tells a damaged record from a copy
-//     that is behind and from one that is missing.
+//   - A read returns the bytes that were written, or an error that distinguishes a damaged record, a copy that is
+//     behind and a missing copy.
 //   - Fence ends the appends of a generation for good, also for a writer that still has the file open.
-//   - A copy of a sealed volume counts as whole only when its digest is that of the seal.
-//   - A damaged copy is reported in its State and stays where it is; the others go on.
+//   - A copy of a sealed volume is complete only if its digest matches the seal.
+//   - A damaged copy is reported in its State and stays where it is; other copies are not affected.
 //
 // Read record.go first (the bytes), then store.go and writer.go (group commit).
 package volume

@@ -12,14 +12,13 @@ import (
 	"tiercel/store/internal/files"
 )
 
-// Drop deletes exactly the copy of this replica generation. Readers that have it
-// open go on; for all others it is not on this node any more. A copy that is not
-// here needs no deleting.
+// Drop deletes exactly the copy of this replica generation. Reads in progress finish, and later ones fail. Dropping a
+// missing copy succeeds.
 //
-// The .meta goes first, to a name that a restart understands, so no crash leaves a
-// copy that looks damaged, and none that takes the name of a later one with it.
+// The .meta is first renamed to .drop, so that a restart can finish the deletion. A crash therefore never leaves a copy
+// that looks damaged, and never causes a later copy of the volume to be deleted.
 //
-// conflict: the copy here is another one, or it takes appends.
+// conflict: the local copy has another replica generation, or still accepts appends.
 func (v *Store) Drop(id model.VolumeID, replicaGen uint64) error {
 	const op = "drop copy"
 	v.opening.Lock()
@@ -66,8 +65,8 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 	})
 }
 
-// leave checks that this is the copy that was named, and lets it go. The opening
-// lock is held: no other copy takes the place meanwhile.
+// leave checks that the local copy is the named one and accepts no appends, and calls away to remove it. The caller
+// holds the opening lock, so no other copy can replace it meanwhile.
 func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func(*volume) error) error {
 	if !v.Has(id) {
 		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("what is left of volume %d cannot be removed", id), v.finishLeaving(id))
@@ -89,7 +88,7 @@ func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func
 	return away(vol)
 }
 
-// mark is the durable intent: from here on the copy does not exist.
+// mark durably renames the .meta to ext. From then on the copy counts as removed.
 func (v *Store) mark(tier model.Tier, id model.VolumeID, ext string) error {
 	if err := v.fs.Rename(metaName(tier, id), copyName(tier, id, ext)); files.IgnoreMissing(err) != nil {
 		return err
@@ -97,7 +96,7 @@ func (v *Store) mark(tier model.Tier, id model.VolumeID, ext string) error {
 	return v.fs.SyncDir(files.TierDir(tier))
 }
 
-// remove makes a copy unknown; its work lock is held.
+// remove takes a copy out of the store's index. The caller holds its work lock.
 func (v *Store) remove(vol *volume) {
 	vol.gone = true
 	v.mu.Lock()
@@ -106,7 +105,7 @@ func (v *Store) remove(vol *volume) {
 	v.handles.forget(vol)
 }
 
-// lies tells whether a tier's directory has a file of the volume.
+// lies reports whether a tier's directory has a file of the volume.
 func (v *Store) lies(tier model.Tier, id model.VolumeID) bool {
 	for _, ext := range []string{extVol, extMeta, extAside} {
 		if _, err := v.fs.Stat(copyName(tier, id, ext)); err == nil {
@@ -128,7 +127,7 @@ func (v *Store) finishLeaving(id model.VolumeID) error {
 
 func (v *Store) finish(tier model.Tier, id model.VolumeID) error {
 	if _, err := v.fs.Stat(metaName(tier, id)); !errors.Is(err, fs.ErrNotExist) {
-		return err // with its meta a copy is there, whatever was begun
+		return err // a copy with a .meta is live, even if an old mark exists
 	}
 	for _, left := range []struct {
 		ext  string
@@ -150,7 +149,7 @@ func (v *Store) finishDrop(tier model.Tier, id model.VolumeID) error {
 		if err := files.IgnoreMissing(v.fs.Remove(copyName(tier, id, ext))); err != nil {
 			return err
 		}
-		// The mark ends after the bytes.
+		// The .vol must be durably gone before the mark is removed.
 		if err := v.fs.SyncDir(files.TierDir(tier)); err != nil {
 			return err
 		}
@@ -158,15 +157,15 @@ func (v *Store) finishDrop(tier model.Tier, id model.VolumeID) error {
 	return nil
 }
 
-// prepareAside makes the place where a copy is set aside. The reason first: what is
-// set aside never lies there without it.
+// prepareAside creates the quarantine directory for a copy. It writes the reason first, so that no data is there
+// without one.
 func (v *Store) prepareAside(tier model.Tier, id model.VolumeID, reason string) error {
 	dir, n, err := v.newestAside(id)
 	if err != nil {
 		return err
 	}
 	names, err := v.fs.List(dir)
-	if n == 0 || err == nil && len(names) > 1 { // one with only a reason was not used
+	if n == 0 || err == nil && len(names) > 1 { // a directory with only a reason is reused
 		dir = asideDir(id, n+1)
 	} else if err != nil {
 		return err
@@ -182,7 +181,7 @@ func asideDir(id model.VolumeID, n int) string {
 	return path.Join(files.QuarantineDir, fmt.Sprintf("volume-%d.%d", id, n))
 }
 
-// newestAside is the place that was made last for a volume; 0: none yet.
+// newestAside returns a volume's newest quarantine directory and its number, which is 0 if there is none.
 func (v *Store) newestAside(id model.VolumeID) (dir string, n int, err error) {
 	names, err := v.fs.List(files.QuarantineDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -197,9 +196,8 @@ func (v *Store) newestAside(id model.VolumeID) (dir string, n int, err error) {
 	return asideDir(id, n), n, nil
 }
 
-// finishAside moves the bytes and then the mark to the newest place. A new name is
-// durable before the old one ends; a power loss between the two leaves one file
-// under both.
+// finishAside moves the .vol and then the mark to the newest quarantine directory. It syncs the new name before the
+// removal of the old one, so a power loss in between leaves the file under both names.
 func (v *Store) finishAside(tier model.Tier, id model.VolumeID) error {
 	dir, n, err := v.newestAside(id)
 	if err != nil {

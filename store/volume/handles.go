@@ -8,8 +8,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// handleCache keeps the files of volumes open for reading, at most limit of
-// them beside those in use; the one that was used longest ago is closed first.
+// handleCache is an LRU cache of volume files that are open for reading. It holds at most limit files; evicted files
+// stay open while they are in use.
 type handleCache struct {
 	fs    vfs.FS
 	limit int
@@ -23,7 +23,7 @@ type handleCache struct {
 // handle is one open file. It is closed when it has left the cache and nobody
 // reads it.
 type handle struct {
-	of         *volume // a copy that was made anew is another one
+	of         *volume // a recreated copy has another pointer
 	file       vfs.File
 	users      int
 	gone       bool
@@ -56,7 +56,7 @@ func (c *handleCache) take(of *volume) (*handle, error) {
 	defer c.mu.Unlock()
 	h := &handle{of: of, file: f, users: 1}
 	if c.byID[of.id] != nil {
-		h.gone = true // somebody was faster: this one serves one read
+		h.gone = true // another reader cached a handle first; use this one only once
 		return h, nil
 	}
 	c.byID[of.id] = h
@@ -80,8 +80,7 @@ func (c *handleCache) opened(of *volume) *handle {
 	return h
 }
 
-// release gives a handle back. The error of closing a file that was only read
-// says nothing about what was read.
+// release gives a handle back. It ignores the error from closing, because the file was only read.
 func (c *handleCache) release(h *handle) {
 	c.mu.Lock()
 	h.users--
@@ -92,7 +91,7 @@ func (c *handleCache) release(h *handle) {
 	}
 }
 
-// forget closes the file of a copy that is no more, so that its space is free.
+// forget closes the file of a removed copy, so that its space is free.
 func (c *handleCache) forget(of *volume) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

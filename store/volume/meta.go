@@ -33,8 +33,8 @@ const (
 	hintBytes     = 24
 	maxMetaFile   = 64 << 10
 
-	// digestBytes of XXH3-128. A digest tells equal copies from damaged ones; nobody
-	// gains by forging one, and a volume that is sealed must not cost a core for long.
+	// digestBytes is the size of an XXH3-128 digest. The digest detects damage, not forgery, so a fast
+	// non-cryptographic hash is enough.
 	digestBytes = 16
 
 	metaFenced   = 1 << 0
@@ -43,7 +43,7 @@ const (
 	metaDamaged  = 1 << 3
 )
 
-// volumeMeta is what is known of a copy beside its records.
+// volumeMeta is the content of a copy's .meta file.
 type volumeMeta struct {
 	id         model.VolumeID
 	tier       model.Tier
@@ -55,12 +55,12 @@ type volumeMeta struct {
 	sealed     bool
 	sealedEnd  uint64
 	digest     [digestBytes]byte // of the file up to sealedEnd
-	received   bool              // its bytes came from other copies: where which generation began is not known
-	damaged    bool              // a check found bytes that are not what was written
+	received   bool              // fetched from other copies; generation starts are unknown
+	damaged    bool              // a check found corruption
 }
 
-// The files of a copy. A copy that leaves loses its .meta first, to .drop or .aside,
-// which say what a restart has to finish; .in are bytes that wait for their .meta.
+// The file extensions of a copy. Removing a copy first renames its .meta to .drop or .aside, which tells a restart what
+// to finish. An .in file is a replacement that has not become the .vol yet.
 const (
 	extVol   = "vol"
 	extMeta  = "meta"
@@ -69,7 +69,7 @@ const (
 	extIn    = "in"
 )
 
-// Size returns how many bytes a data directory has of a volume, without opening it; 0: no copy.
+// Size returns the size of a volume's file without opening it, or 0 if there is no copy.
 func Size(fsys vfs.FS, tier model.Tier, id model.VolumeID) uint64 {
 	info, err := fsys.Stat(volName(tier, id))
 	if err != nil {
@@ -139,8 +139,8 @@ func encodeHint(generation, watermark uint64) []byte {
 	return le.AppendUint32(buf, 0)
 }
 
-// decodeVolumeMeta reads a .meta file; its watermark is the best of the meta's
-// and the intact hints of its generation.
+// decodeVolumeMeta reads a .meta file; its watermark is the highest of the meta's and the intact hints of its
+// generation.
 func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 	var m volumeMeta
 	switch {

@@ -11,9 +11,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// MissingFiles looks for copies whose files somebody deleted, replaced by a shorter one or
-// cut, while this process used them. It looks at up to most copies, and goes on after them
-// the next time. It waits for nobody; RestoreFiles judges what is found.
+// MissingFiles returns the copies whose files were deleted or truncated while this process was running. It checks up to
+// most copies, and the next call continues after them. It takes no work locks, so RestoreFiles checks each result
+// again.
 //
 // unavailable: the directory of the volumes itself is gone, with every copy.
 func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
@@ -38,17 +38,16 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 	return missing, nil
 }
 
-// filesMissing reports whether a copy lacks a file, or bytes that are durable. A disk that
-// does not say is no reason to think so.
+// filesMissing reports whether a copy lacks a file, or bytes that are durable. Other errors of Stat do not count.
 func (v *Store) filesMissing(s *State) bool {
 	_, metaErr := v.fs.Stat(metaName(s.Tier, s.ID))
 	info, err := v.fs.Stat(volName(s.Tier, s.ID))
 	return errors.Is(metaErr, fs.ErrNotExist) || errors.Is(err, fs.ErrNotExist) || err == nil && uint64(info.Size) < s.Watermark
 }
 
-// RestoreFiles puts back the files of a copy that are missing, as long as this process has
-// them open. If it has not, the copy is damaged from then on, so that it is made anew from
-// another one. It reports whether a file was put back: none was if the copy was dropped meanwhile.
+// RestoreFiles rewrites the missing files of a copy from a descriptor that is still open. If there is none, it marks
+// the copy as damaged, so that repair replaces it. It reports whether it restored a file, which is false if the copy
+// was dropped meanwhile.
 //
 // corrupt: the content is gone from this node.
 func (v *Store) RestoreFiles(id model.VolumeID) (restored bool, err error) {
@@ -80,7 +79,7 @@ func (v *Store) restore(vol *volume) error {
 	if err == nil {
 		return nil
 	}
-	size := uint64(0) // what is left of a file that was cut can still be read
+	size := uint64(0) // the rest of a truncated file can still be read
 	if info, err := v.fs.Stat(volName(vol.tier, vol.id)); err == nil {
 		size = uint64(info.Size)
 	}
@@ -110,8 +109,8 @@ func (v *Store) restoreVol(vol *volume) error {
 	return files.Rewrite(v.fs, h.file, name, end)
 }
 
-// moveTo lets the writer go on in a new file of the volume's name, which has its first end
-// bytes. The file it wrote to has no name any more.
+// moveTo copies the first end bytes of the writer's unlinked file to a new file with the volume's name, and continues
+// there.
 func (w *Writer) moveTo(end uint64) error {
 	name := volName(w.volume.tier, w.volume.id)
 	if err := files.Rewrite(w.volumes.fs, w.file, name, end); err != nil {
@@ -127,8 +126,8 @@ func (w *Writer) moveTo(end uint64) error {
 	return nil
 }
 
-// keep makes sure that a restart finds what was written up to end: should somebody have
-// deleted or replaced the file, it is written again.
+// keep makes sure that a restart finds what was written up to end. It rewrites the file if that was deleted or
+// replaced.
 func (w *Writer) keep(end uint64) error {
 	err := w.file.Linked()
 	if errors.Is(err, vfs.ErrUnlinked) {

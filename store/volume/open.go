@@ -44,7 +44,7 @@ func (v *Store) make(op string, vol *volume) (vfs.File, error) {
 	if err != nil {
 		return nil, files.Error(model.CodeUnavailable, op, what, err)
 	}
-	// The meta last: a volume exists when its meta does.
+	// Write the meta last: a copy exists once its meta does.
 	if err := files.Replace(v.fs, metaName(vol.tier, vol.id), vol.meta.encode()); err != nil {
 		return nil, files.Error(model.CodeUnavailable, op, what, errors.Join(err, f.Close()))
 	}
@@ -81,9 +81,8 @@ func (v *Store) createFile(vol *volume) (vfs.File, error) {
 	return f, nil
 }
 
-// Reopen opens a copy for appending at start, for a new generation that the log
-// has given it; what lies beyond start is cut off. The new generation is durable
-// before anything is cut or written. It ends an earlier writer, fence or seal.
+// Reopen opens a copy for appending at start, for a new generation that the log has given it; bytes beyond start are
+// cut off. The new generation is durable before anything is cut or written. It ends an earlier writer, fence or seal.
 //
 // conflict: the generation is not higher than the one on disk, or start is
 // beyond the intact end; corrupt: the copy's meta or header cannot be read.
@@ -143,8 +142,8 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 	return nil
 }
 
-// rescan finds the intact end as the disk has it now. With a healthy writer that
-// is its end; after a failed sync or a restart only reading tells.
+// rescan returns the end of the intact records. A healthy writer knows it; after a failed sync or a restart, the file
+// must be scanned.
 func (v *volume) rescan(f vfs.File) (uint64, error) {
 	if v.writer != nil && v.writer.poisoned == nil {
 		return v.snapshot().End, nil
@@ -160,9 +159,8 @@ func (v *volume) rescan(f vfs.File) (uint64, error) {
 	return v.meta.intactEnd(f, size, from)
 }
 
-// harden writes [from,to) again as it is and syncs. What can be read after a
-// crash may never have reached the disk, because the sync that should have
-// written it failed and left it marked clean; only writing makes it dirty again.
+// harden rewrites [from,to) unchanged and syncs. Readable bytes may exist only in the page cache, because a failed sync
+// marks its pages clean. Only a new write makes them dirty again.
 func harden(f vfs.File, from, to uint64) error {
 	buf := make([]byte, min(files.WindowBytes, to-from))
 	for from < to {
@@ -178,9 +176,8 @@ func harden(f vfs.File, from, to uint64) error {
 	return f.Sync()
 }
 
-// Fence makes sure, durably, that no append of this generation is taken any
-// more, and returns the watermark: all that is intact, made durable now if the
-// disk lets us. Asking again gives the same answer.
+// Fence durably blocks further appends of this generation. It syncs all intact records, if the disk allows, and returns
+// the watermark. It is idempotent.
 func (v *Store) Fence(id model.VolumeID) (watermark uint64, err error) {
 	vol, err := v.locked("fence volume", id)
 	if err != nil {
@@ -211,8 +208,8 @@ func (v *Store) fence(vol *volume) (uint64, error) {
 	return watermark, nil
 }
 
-// makeDurable raises the watermark to the intact end. When the sync fails the
-// watermark stays at the last good one; that is an answer, not an error.
+// makeDurable raises the watermark to the intact end. If the sync fails, it returns the previous watermark and no
+// error.
 func (v *Store) makeDurable(vol *volume) (end, watermark uint64, err error) {
 	state := vol.snapshot()
 	if w := vol.writer; w != nil {

@@ -89,11 +89,11 @@ func (v *Store) CheckRecord(id model.VolumeID, offset, recordBytes uint64, heade
 	return head.record(nil), nil
 }
 
-// errRange is a range that the record does not have.
+// errRange means that the range exceeds the record's body.
 var errRange = errors.New("the record's body is shorter than the range")
 
-// readError gives a failed read its code. Bytes that do not match beyond the
-// intact end are not damage: the copy has not got that far.
+// readError maps a failed read to an error code. A mismatch beyond the intact end means that the copy is behind, not
+// damaged.
 func (v *volume) readError(offset, recordBytes uint64, err error) error {
 	const op = "read"
 	end := v.snapshot().End
@@ -172,8 +172,8 @@ func (r *bodyReader) header(p []byte) (recordHeader, error) {
 	return h, nil
 }
 
-// readLarge reads header and range apart. Whole blocks go straight into dst;
-// blocks of which only a part is wanted go through buf.
+// readLarge reads header and range separately. Whole blocks go straight into dst; blocks of which only a part is wanted
+// go through buf.
 func (r *bodyReader) readLarge(dst []byte, buf *[wholeRead]byte) ([]byte, error) {
 	head := buf[:min(r.recordBytes, maxHeaderBytes)]
 	if err := vfs.ReadFull(r.file, head, r.offset); err != nil {

@@ -12,9 +12,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Receive makes an empty copy, durably, that is filled from other copies. It can
-// never take appends, and it counts as whole only when Settle has sealed it: after
-// a crash it goes on from its last intact record. conflict: there is a copy already.
+// Receive makes an empty copy, durably, that is filled from other copies. It can never take appends, and it is complete
+// only when Settle has sealed it. After a crash, filling resumes from its last intact record. conflict: there is a copy
+// already.
 func (v *Store) Receive(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) error {
 	const op = "receive volume"
 	if !tier.Valid() || id == 0 || generation == 0 {
@@ -36,13 +36,12 @@ func (v *Store) Receive(tier model.Tier, id model.VolumeID, generation, replicaG
 	return closed(f, nil)
 }
 
-// Adopt gives a copy a higher replica generation and fences it, durably and in one
-// step: a delete that names the old one is refused from then on. Or it gives a fenced
-// copy the higher generation of a reopening that it never saw. Its seal ends: only
-// Settle says whether it is whole.
+// Adopt durably gives a copy a higher replica generation and fences it. A delete that names the old replica generation
+// is refused from then on. Alternatively, it moves a fenced copy to the higher generation of a reopening that it
+// missed. Both clear the seal, so Settle must verify the copy again.
 //
-// conflict: the copy has that replica generation or a higher one and is not of the
-// generation that is wanted, has both already, or takes appends of an older generation.
+// conflict: the call does not raise exactly one of the two generations and keep the other, or it raises the generation
+// of a copy that is not fenced.
 func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 	const op = "adopt volume"
 	vol, err := v.locked(op, id)
@@ -74,12 +73,11 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 	return err
 }
 
-// Settle seals a fenced copy that has all its bytes, if they are the right ones:
-// those of want, or without it those of its own earlier seal, or without that
-// records up to end that all match their checksums. It clears an earlier damage.
-// With again the bytes are read even if they were sealed here before.
+// Settle verifies and seals a fenced copy that has its full length, and clears any recorded damage. It compares the
+// digest with want, or with the copy's earlier seal if want is empty. With neither, it verifies the checksums of all
+// records up to end. If again is set, it reads the bytes even if the copy is already sealed.
 //
-// corrupt: they are not, and nothing was changed; conflict: the copy is shorter.
+// corrupt: verification failed, and nothing was changed; conflict: the copy is shorter.
 func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (digest []byte, err error) {
 	const op = "settle volume"
 	vol, err := v.fenced(op, id)
@@ -128,7 +126,8 @@ func (v *volume) sameDigest(op string, want, got []byte) error {
 	return model.Errorf(model.CodeCorrupt, op, "the copy of volume %d has its full length but other bytes than were sealed", v.id)
 }
 
-// unreadable is corrupt when the bytes are not there or the disk does not give them.
+// unreadable maps a read error to corrupt if the file is too short or the disk returns EIO, and otherwise to
+// unavailable.
 func unreadable(op string, vol *volume, err error) error {
 	code := model.CodeUnavailable
 	if errors.Is(err, syscall.EIO) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -137,7 +136,7 @@ func unreadable(op string, vol *volume, err error) error {
 	return files.Error(code, op, fmt.Sprintf("volume %d cannot be read", vol.id), err)
 }
 
-// checkRecords verifies every record up to end, where one must end.
+// checkRecords verifies every record up to end, which must be a record boundary.
 func (v *Store) checkRecords(vol *volume, end uint64) error {
 	const op = "check volume"
 	f, err := v.fs.OpenReadOnly(volName(vol.tier, vol.id))

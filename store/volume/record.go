@@ -53,7 +53,7 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// Record is one piece of a file. Session, Sequence, Part and Parts are the write's.
+// Record is one piece of a file. Session, Sequence, Part and Parts identify the write.
 type Record struct {
 	Tenant, Path      string
 	Session, Sequence uint64
@@ -111,7 +111,7 @@ func (h *recordHeader) record(body []byte) Record {
 	}
 }
 
-// RecordsBytes is how much records take in a volume file, headers included.
+// RecordsBytes returns the size of the records in a volume file, including headers.
 func RecordsBytes(recs []Record) uint64 {
 	sum := 0
 	for i := range recs {
@@ -120,7 +120,7 @@ func RecordsBytes(recs []Record) uint64 {
 	return uint64(sum)
 }
 
-// checkRecord refuses what would not decode.
+// checkRecord returns an error if a record exceeds the limits of the format.
 func checkRecord(r *Record) error {
 	const op = "append"
 	switch {
@@ -167,7 +167,7 @@ func headerCRC(header []byte) uint32 {
 	return crc32.Update(crc, castagnoli, header[recordCRCOffset+4:])
 }
 
-// recordError is why bytes are not a record. short: they may be, with more of them.
+// recordError says why bytes are not a valid record. short means that the record may only be incomplete.
 type recordError struct {
 	what  string
 	short bool

@@ -10,12 +10,11 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Replacement is a copy that is fetched beside the one that it replaces: what is
-// here goes on being read until every byte of the new one is known to be right. A
-// restart forgets it. It belongs to one goroutine at a time.
+// Replacement is a new copy that is fetched beside the existing one. The existing copy serves reads until the new one
+// is fully verified. A restart discards a Replacement. It is not safe for concurrent use.
 type Replacement struct {
 	volumes *Store
-	vol     *volume // the copy to be
+	vol     *volume // the future copy
 	name    string
 	file    vfs.File
 	end     uint64
@@ -57,18 +56,17 @@ func (r *Replacement) Fill(offset uint64, data []byte) error {
 	return nil
 }
 
-// Finish puts the new copy, sealed, in the place of the one that is here, which is
-// set aside with the reason, if its bytes are those of want, or without it records
-// that all match their checksums. It ends the replacement, whatever it returns.
+// Finish verifies the new copy against the digest want, or against its record checksums if want is empty. It then moves
+// the existing copy to quarantine with the reason, and installs the new one as sealed. The Replacement cannot be used
+// afterwards, even after an error.
 //
-// corrupt: the bytes are others, and nothing was changed; conflict: the copy here is
-// a newer one by now.
+// corrupt: verification failed, and nothing was changed; conflict: the copy here is a newer one by now.
 func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err error) {
 	const op = "replace copy"
 	v, vol, what := r.volumes, r.vol, fmt.Sprintf("the new copy of volume %d cannot be finished", r.vol.id)
 	defer func() {
 		if r.file != nil {
-			_ = r.Discard() // the first error is the one to tell; a restart empties tmp/
+			_ = r.Discard() // report the first error; a restart empties tmp/
 		}
 	}()
 	if err := r.file.Sync(); err != nil {
@@ -91,7 +89,7 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	}
 	v.opening.Lock()
 	defer v.opening.Unlock()
-	// Under a name of its own until its meta is there, which makes it the copy.
+	// The file is named .in until its meta is written, which commits the replacement.
 	in := copyName(vol.tier, vol.id, extIn)
 	if err := errors.Join(v.fs.Rename(r.name, in), v.fs.SyncDir(files.TierDir(vol.tier))); err != nil {
 		return nil, files.Error(model.CodeUnavailable, op, what, err)
@@ -112,7 +110,7 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	return digest, files.Error(model.CodeUnavailable, op, what, v.fs.SyncDir(files.TierDir(vol.tier)))
 }
 
-// giveWay sets the copy aside that vol replaces.
+// giveWay moves the copy that vol replaces to quarantine.
 func (v *Store) giveWay(vol *volume, reason string) error {
 	const op = "replace copy"
 	state, here := v.State(vol.id)
@@ -125,7 +123,7 @@ func (v *Store) giveWay(vol *volume, reason string) error {
 	return v.setAside(vol.id, state.ReplicaGen, reason)
 }
 
-// Discard gives the replacement up.
+// Discard closes and deletes the unfinished replacement.
 func (r *Replacement) Discard() error {
 	var err error
 	if r.file != nil {
@@ -135,9 +133,8 @@ func (r *Replacement) Discard() error {
 	return errors.Join(err, files.IgnoreMissing(r.volumes.fs.Remove(r.name)))
 }
 
-// finishReplace ends what a crash left of a replacement: the meta decides whether
-// the new bytes are the copy. It reports whether the copy has its bytes then; when
-// the disk does not let us, the next start tries again.
+// finishReplace handles an .in file after a crash: it installs the file if its meta was written, and deletes it
+// otherwise. It reports whether the copy has a .vol afterwards. After a disk error, the next start tries again.
 func (v *Store) finishReplace(tier model.Tier, id model.VolumeID, hasVol, hasMeta bool) bool {
 	in := copyName(tier, id, extIn)
 	if hasMeta && !hasVol {

@@ -41,10 +41,9 @@ func recordAt(w *files.Window, volume model.VolumeID, off int64) (recordHeader, 
 	return h, body, nil
 }
 
-// follows tells whether a record may stand at off after one of generation prev:
-// generations never fall, and from where the current one began there are only
-// its records. What a reopening should have cut off stops a scan here. Of a copy
-// that was received only the order is known; the digest of its seal judges it.
+// follows reports whether a record at off is valid after one of generation prev. Generations never decrease, and from
+// m.start on all records have the current generation. This stops a scan at stale records that a reopening failed to cut
+// off. For a received copy only the order is checked; its digest verifies the rest.
 func (m *volumeMeta) follows(h *recordHeader, off, prev uint64) bool {
 	switch {
 	case h.generation < prev:
@@ -75,12 +74,10 @@ func (m *volumeMeta) intactEnd(r io.ReaderAt, size int64, from uint64) (uint64, 
 	}
 }
 
-// Scan walks all records of a volume in order and verifies every checksum; fn
-// may keep neither rec.Body nor stop the walk without an error. Damage does not
-// end the walk: it goes on at the next intact record. After the walk damage is a
-// corrupt error that names volume, offset and count. Bad bytes beyond the intact
-// end are not damage, unless they are below the watermark: they are what a crash
-// left of appends that were not acknowledged as durable.
+// Scan walks all records of a volume in order and verifies every checksum. fn must not keep rec.Body, and stops the
+// walk by returning an error. Damage does not end the walk: it goes on at the next intact record. At the end, damage is
+// returned as a corrupt error that names volume, offset and count. Bad bytes beyond the intact end are not damage,
+// unless they are below the watermark: they are leftovers of appends that were not acknowledged as durable.
 func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, placed Placed) error) error {
 	const op = "scan volume"
 	vol, err := v.find(op, id)

@@ -16,8 +16,8 @@ import (
 // up to it; the bytes beyond stay. It returns the digest: XXH3-128 of [0,end).
 // Sealing again at the same end returns what is stored.
 //
-// Every record is verified first: this digest becomes the measure of all copies, and a
-// disk that lied while the volume was open must have no voice in it.
+// Every record is verified first. All other copies will be compared with this digest, so it must not cover bytes that
+// were corrupted while the volume was open.
 //
 // conflict: the copy is not durable up to end, or it was never whole; corrupt: a record
 // is damaged. The copy stays fenced.
@@ -89,5 +89,5 @@ func digestOf(f vfs.File, end uint64) ([]byte, error) {
 	return sum[:], err
 }
 
-// onlyWriter hides what io.CopyBuffer would use instead of its buffer.
+// onlyWriter hides ReadFrom, so that io.CopyBuffer uses its buffer.
 type onlyWriter struct{ io.Writer }

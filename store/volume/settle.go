@@ -10,10 +10,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Trim cuts a fenced copy to end, if it is longer, and says how long it is now.
-// A copy that was away while its volume was sealed may hold bytes that no file
-// names. The shorter watermark is durable before anything is cut. What is left is
-// durable when it returns.
+// Trim cuts a fenced copy to end, if it is longer, and returns its length. A copy that was away while its volume was
+// sealed may hold bytes that no file names. The shorter watermark is durable before anything is cut. The remaining
+// bytes are durable when it returns.
 //
 // conflict: the copy still takes appends.
 func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
@@ -39,7 +38,7 @@ func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
 		}
 		state = vol.snapshot()
 	}
-	// What a restart found may never have reached the disk.
+	// Bytes found after a restart may never have reached the disk.
 	if state.Watermark < state.End {
 		if err := harden(f, state.Watermark, state.End); err != nil {
 			return 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be made durable", id), err)
@@ -60,8 +59,8 @@ func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 	if err := v.saveMeta(fsys, meta); err != nil {
 		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the meta of volume %d cannot be written", v.id), err)
 	}
-	// The meta ends it here already: a cut that fails halfway leaves nothing to look for
-	// beyond this, and a check that did would call the copy damaged.
+	// Publish the shorter length first. Otherwise, if the truncation fails halfway, a check could read past the new end
+	// and report damage.
 	length := min(state.End, size)
 	v.publish(length, min(state.Watermark, length), state.Damage)
 	if err := errors.Join(f.Truncate(int64(size)), f.Sync()); err != nil {
@@ -70,8 +69,8 @@ func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 	return nil
 }
 
-// Fill adds bytes of another copy at the end of a fenced one and makes them
-// durable. What was filled is only known to be right when the whole is sealed.
+// Fill adds bytes of another copy at the end of a fenced one and makes them durable. The bytes are not verified until
+// Settle.
 //
 // conflict: offset is not the copy's end, or it still takes appends.
 func (v *Store) Fill(id model.VolumeID, offset uint64, data []byte) (err error) {

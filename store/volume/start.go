@@ -41,7 +41,7 @@ func (v *Store) openTier(tier model.Tier) error {
 	if err := v.fs.MkdirAll(files.TierDir(tier)); err != nil {
 		return err
 	}
-	// A killed process may have left names that a power loss could still take.
+	// Directory entries left by a killed process may not be durable yet.
 	if err := v.fs.SyncDir(files.TierDir(tier)); err != nil {
 		return err
 	}
@@ -65,8 +65,7 @@ func (v *Store) openTier(tier model.Tier) error {
 		found[model.VolumeID(n)] = p
 	}
 	for _, id := range slices.Sorted(maps.Keys(leaving)) {
-		// When the disk does not let us, it is as gone as before, and the next who
-		// wants the place tries again.
+		// If the cleanup fails, the copy still counts as removed. The next Create or Receive of the volume retries it.
 		if !found[id].meta {
 			_ = v.finish(tier, id)
 			found[id] = files{in: found[id].in}
@@ -96,7 +95,7 @@ func (v *Store) openTier(tier model.Tier) error {
 	return nil
 }
 
-// openVolume reads one copy; nil for what a crash left of an unfinished Create.
+// openVolume reads one copy. It returns nil for the leftover of an unfinished Create.
 func (v *Store) openVolume(tier model.Tier, id model.VolumeID, hasVol, hasMeta bool) (*volume, error) {
 	vol := &volume{tier: tier, id: id, meta: volumeMeta{id: id, tier: tier, start: DataStart, watermark: DataStart}}
 	if !hasMeta {
@@ -151,8 +150,7 @@ func (v *volume) readMeta(fsys vfs.FS) (damage string) {
 	return ""
 }
 
-// findEnd scans the .vol file from the watermark, or from the start when there
-// is less than the watermark promises.
+// findEnd scans the .vol file from the watermark, or from the start if the file is shorter than the watermark.
 func (v *volume) findEnd(fsys vfs.FS) (end uint64, damage string) {
 	name := volName(v.tier, v.id)
 	f, err := fsys.OpenReadOnly(name)
@@ -182,7 +180,7 @@ func (v *volume) scanFile(f vfs.File, name string) (end uint64, damage string, e
 	}
 	meta, from := v.meta, v.meta.watermark
 	if v.broken {
-		// Without its meta any order of generations may be right.
+		// Without the meta, accept records of any generation.
 		meta.start, meta.generation = math.MaxUint64, math.MaxUint64
 	}
 	if from > uint64(size) {

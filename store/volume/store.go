@@ -14,7 +14,7 @@ import (
 // Options are the knobs of a Store; zero values are the defaults.
 type Options struct {
 	MaxOpenFiles        int    // read handles kept open (512)
-	WatermarkEveryBytes uint64 // a watermark hint is written at least so often (32 MiB)
+	WatermarkEveryBytes uint64 // bytes between two watermark hints (32 MiB)
 }
 
 // State is what a node knows of its copy of a volume.
@@ -29,7 +29,7 @@ type State struct {
 	Fenced, Sealed bool
 	Damage         string // what is wrong with the copy, empty if nothing; never repaired or deleted here
 	Broken         bool   // damage of the meta or the header: not even its generations are known
-	Partial        bool   // it is being received and was never whole
+	Partial        bool   // it is being received and is not verified yet
 }
 
 // Store owns the volume files of a node. It is safe for concurrent use.
@@ -37,22 +37,22 @@ type Store struct {
 	fs  vfs.FS
 	opt Options
 
-	opening sync.Mutex // one copy comes or goes at a time
+	opening sync.Mutex // serializes creating and removing copies
 	mu      sync.RWMutex
 	byID    map[model.VolumeID]*volume
 	handles *handleCache
 
-	replacements uint64        // begun in this life
+	replacements uint64        // started since Open
 	lookedAt     atomic.Uint64 // the last copy that MissingFiles looked at
 
 	damagedReads atomic.Uint64
 
 	suspectMu sync.Mutex
-	suspects  map[model.VolumeID]bool // a read of them did not match
+	suspects  map[model.VolumeID]bool // copies in which a read found corruption
 }
 
-// volume is one copy. work orders appends and changes of the meta; the state
-// has a lock of its own, so that nobody who asks waits for a disk.
+// volume is one copy. work serializes appends and changes of the meta; the state has a lock of its own, so that reading
+// it never waits for the disk.
 type volume struct {
 	tier model.Tier
 	id   model.VolumeID
@@ -60,7 +60,7 @@ type volume struct {
 	work   sync.Mutex
 	meta   volumeMeta
 	broken bool // meta or header cannot be read: only reads of records go on
-	gone   bool // dropped or set aside; whoever waited for the lock finds nothing
+	gone   bool // dropped or set aside; check it after taking the work lock
 	writer *Writer
 
 	stateMu sync.Mutex
@@ -73,14 +73,14 @@ func (v *volume) snapshot() State {
 	return v.state
 }
 
-// durable is the watermark as the meta has it, which a shorter file does not lower.
+// durable returns the watermark of the meta, even if the file is shorter.
 func (v *volume) durable() uint64 {
 	v.work.Lock()
 	defer v.work.Unlock()
 	return v.meta.watermark
 }
 
-// publish makes the state say what meta does, with end and watermark as given.
+// publish updates the state from the meta and the given values.
 func (v *volume) publish(end, watermark uint64, damage string) {
 	v.stateMu.Lock()
 	defer v.stateMu.Unlock()
@@ -91,7 +91,7 @@ func (v *volume) publish(end, watermark uint64, damage string) {
 	}
 }
 
-// add makes a copy known.
+// add puts a copy into the store's index.
 func (v *Store) add(vol *volume) {
 	v.mu.Lock()
 	v.byID[vol.id] = vol
@@ -127,7 +127,7 @@ func (v *Store) find(op string, id model.VolumeID) (*volume, error) {
 	return vol, nil
 }
 
-// State is what is known of one copy.
+// State returns the state of one copy, and whether it exists.
 func (v *Store) State(id model.VolumeID) (state State, ok bool) {
 	v.mu.RLock()
 	vol := v.byID[id]
@@ -155,7 +155,7 @@ func (v *Store) States() []State {
 	return states
 }
 
-// Has tells whether there is a copy, damaged or not.
+// Has reports whether there is a copy, damaged or not.
 func (v *Store) Has(id model.VolumeID) bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -191,8 +191,7 @@ func (v *Store) Close() error {
 	return errors.Join(append(errs, v.handles.close())...)
 }
 
-// leftover tells whether an existing .vol is what a crash left of an unfinished
-// Create: no meta, no record.
+// leftover reports whether an existing .vol is the leftover of an unfinished Create: no meta, no record.
 func (v *Store) leftover(tier model.Tier, id model.VolumeID) (bool, error) {
 	if _, err := v.fs.Stat(metaName(tier, id)); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return false, err

@@ -9,10 +9,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Walk visits the records of a volume in order from a record boundary on (DataStart:
-// all) and reads only their headers: a volume of large records costs little. rec has no
-// body; whether the body is right only reading it tells. Bytes that are no header are
-// passed over up to the next one that is, so it sees more than there is up to End.
+// Walk visits the records of a volume in order, starting at the record boundary from (DataStart for all). It reads only
+// headers, so rec has no body and bodies are not verified. It skips damaged bytes up to the next intact record, so it
+// may visit records beyond State.End.
 func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed Placed) error) error {
 	const op = "walk volume"
 	vol, err := v.find(op, id)

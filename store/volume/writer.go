@@ -13,7 +13,7 @@ const (
 	// caller's slice; a smaller one is copied next to its header, so that a batch
 	// of small records is one write.
 	directBody = 64 << 10
-	// maxAppendBuffer bounds the coalesced write and what the writer keeps of it.
+	// maxAppendBuffer bounds the coalesced write and the buffer that the writer keeps for it.
 	maxAppendBuffer = 4 << 20
 )
 
@@ -58,7 +58,7 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 		return nil, err
 	}
 	start := v.snapshot().End
-	if err := files.SizeAtLeast(w.file, start); err != nil { // what is written behind a hole would hide it
+	if err := files.SizeAtLeast(w.file, start); err != nil { // writing past the end would hide the truncation
 		w.poison(err)
 		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("the file of volume %d was cut by somebody; it takes no more appends", v.id), err)
 	}
@@ -121,7 +121,7 @@ func (w *Writer) write(recs []Record, start uint64) (placed []Placed, end uint64
 	return placed, end, err
 }
 
-// usable tells why nothing can be appended, if so.
+// usable returns an error if the writer accepts no appends.
 func (w *Writer) usable(op string) error {
 	id := w.volume.id
 	switch {
@@ -180,9 +180,8 @@ func (w *Writer) syncTo(end uint64) error {
 	return nil
 }
 
-// hint writes the watermark beside the volume, without a sync. When that fails
-// a restart scans further back: nothing else depends on it, so the append that
-// happened to come by does not fail for it.
+// hint writes the watermark to the .meta, without a sync. Errors are ignored, because a missing hint only makes a
+// restart scan more.
 func (w *Writer) hint(watermark uint64) {
 	w.hintAt = watermark
 	f, err := w.volumes.fs.Open(metaName(w.volume.tier, w.volume.id))
@@ -193,7 +192,7 @@ func (w *Writer) hint(watermark uint64) {
 	if _, err := f.WriteAt(encodeHint(w.generation, watermark), slot); err == nil {
 		w.hints++
 	}
-	_ = f.Close() // nothing was synced; there is nothing to learn from it
+	_ = f.Close() // a hint is best effort
 }
 
 // End is where the next record would go.

@@ -38,7 +38,7 @@ const (
 
 	// maxEntryBytes bounds one entry's data; commands are capped far below.
 	maxEntryBytes = 8 << 20
-	// frameTarget is the payload from which an append goes on in another frame.
+	// frameTarget is the payload size at which an append starts another frame.
 	frameTarget     = 4 << 20
 	maxFramePayload = stateBytes + frameTarget + entryHeader + maxEntryBytes
 )
@@ -56,14 +56,14 @@ type Entry struct {
 	Data        []byte
 }
 
-// HardState is what Raft must not forget beside the entries.
+// HardState is the Raft state that must be durable in addition to the entries.
 type HardState struct{ Term, Vote, Commit uint64 }
 
 // header is a segment's header.
 type header struct {
 	seq        uint64
 	supersedes uint64 // segments with a sequence from this one up to seq are void; 0: none
-	first      uint64 // entries from here on that earlier segments hold are void
+	first      uint64 // replaces the entries of earlier segments from this index on
 	prevTerm   uint64 // of first-1
 	state      HardState
 	hasState   bool
@@ -131,9 +131,8 @@ func decodeHeader(p []byte) (header, error) {
 	return h, nil
 }
 
-// appendFrame appends one frame with the first of entries, up to frameTarget
-// bytes, and returns how many. state is written only with the last entries, so
-// that a torn append never leaves a commit index beyond the entries.
+// appendFrame appends one frame with a prefix of entries, up to frameTarget bytes, and returns how many. state is
+// written only with the last entries, so that a torn append never leaves a commit index beyond the entries.
 func appendFrame(buf []byte, state *HardState, entries []Entry, durable uint64) ([]byte, int) {
 	n, size := 0, 0
 	for n < len(entries) && size < frameTarget {

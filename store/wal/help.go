@@ -1,19 +1,18 @@
 package wal
 
-// LostHelp is what to do about a lost log.
+// LostHelp is the advice for an operator whose node has lost its log.
 const LostHelp = "If log/ and snapshots/ can be had as they were when the node ended, restore both (an older copy is not enough). " +
 	comeBack + ". If all voters lost theirs, `tiercel recover` makes the catalog again from their volumes; " +
 	"if so many did that no majority is left, it says which ways there are"
 
-// DamagedHelp is what to do about a log that is there, and damaged or not whole. What
-// is left of it must not be gone on with, and an older copy has forgotten what was
-// confirmed since.
+// DamagedHelp is the advice for a damaged or incomplete log. The node must use neither its remains nor an older copy,
+// because both lack entries that it has acknowledged.
 const DamagedHelp = "Do not move log/ away yourself, and do not put an older copy in its place: the node would have forgotten what it confirmed. " + comeBack +
 	"; where a piece is missing and the rest can be read, that takes --discard-log, too. " +
 	"If no majority of the voters is left, `tiercel recover` says which ways there are"
 
-// comeBack is how a node whose log is no use comes back to a cluster that has voters
-// enough. Its volumes stay in use; an empty directory is the second way.
+// comeBack explains how a node with an unusable log rejoins a cluster that still has a quorum: with its volumes, or as
+// a new, empty node.
 const comeBack = "If the cluster goes on without this node, or was recovered or restored elsewhere, run `tiercel recover --worker --data-dir DIR --yes` here and start the node with --join: " +
 	"its volumes stay in use, and it learns and votes again under a new Raft id. (Or start with an empty data directory, as a new node, and remove this one there with `tiercel workers remove`; " +
 	"what lies only in its volumes is not in the new one)"

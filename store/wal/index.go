@@ -18,7 +18,7 @@ type logIndex struct {
 	recentBytes    int
 }
 
-// frameRef is one frame; the entries first to last of it are the log's.
+// frameRef locates one frame. Only its entries from first to last are still part of the log.
 type frameRef struct {
 	first, last uint64
 	segment     *segment
@@ -99,8 +99,8 @@ func (x *logIndex) term(index uint64) (uint64, error) {
 	return x.runs[n-1].term, nil
 }
 
-// droppable tells whether a segment, the oldest, holds only entries below
-// index, and the last of them (or base).
+// droppable reports whether the oldest segment s holds only entries below index. through is its last entry, or base if
+// it has none.
 func (x *logIndex) droppable(s *segment, index uint64) (through uint64, ok bool) {
 	through = x.base
 	for i := range x.frames {

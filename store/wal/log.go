@@ -11,22 +11,20 @@ import (
 	"tiercel/store/vfs"
 )
 
-// What Entries and Term answer for an index that the log does not hold; both
-// are wrapped in a model.Error (not_found).
+// Errors of Entries and Term for an index that the log does not hold; both are wrapped in a model.Error (not_found).
 var (
 	ErrCompacted   = errors.New("the entry was truncated: it is in a snapshot")
 	ErrUnavailable = errors.New("the entry is beyond the end of the log")
 )
 
-// maxFrameBuffer bounds what the log keeps of its write buffer.
+// maxFrameBuffer is the largest write buffer that the log keeps for reuse.
 const maxFrameBuffer = 8 << 20
 
 // Options are the knobs of a log; zero values are the defaults.
 type Options struct {
-	SegmentBytes int64 // a segment is followed by another from this size on (64 MiB)
+	SegmentBytes int64 // size at which a new segment starts (64 MiB)
 	CacheBytes   int   // data of recent entries kept in memory (16 MiB)
-	// ReadOnly changes nothing on disk, not even what a start would: a log that is not
-	// there is an empty one, and nothing can be appended.
+	// ReadOnly opens the log without any change on disk, including repairs. A missing log is empty, and Append fails.
 	ReadOnly bool
 }
 
@@ -40,10 +38,10 @@ type Log struct {
 	fs  vfs.FS
 	opt Options
 
-	work     sync.Mutex // orders what changes files
+	work     sync.Mutex // serializes changes to files
 	buf      []byte
 	pending  []frameRef // of the append under way
-	kept     int        // counts the segments that were looked after
+	kept     int        // round-robin position of keepOneMore
 	poisoned error
 
 	mu       sync.RWMutex // guards what follows
@@ -67,10 +65,9 @@ func (s *segment) path() string { return path.Join(files.LogDir, s.name()) }
 // with sync, makes them and all before them durable. entries are contiguous and
 // begin at most one after the last.
 //
-// Errors: invalid_argument for entries that do not fit the log; cluster_full and
-// unavailable when nothing was written and a later Append can succeed; internal
-// when the log is poisoned: the process should end, because what it has said to
-// be durable may not be.
+// Errors: invalid_argument for entries that do not fit the log; cluster_full and unavailable when nothing was written
+// and a later Append can succeed; internal when the log is poisoned: the process should end, because the state of the
+// disk is unknown.
 func (w *Log) Append(state *HardState, entries []Entry, sync bool) error {
 	const op = "append to log"
 	w.work.Lock()
@@ -162,7 +159,7 @@ func (w *Log) rotateFor(entries []Entry) error {
 // write encodes state and entries into frames and writes them in one go.
 func (w *Log) write(state *HardState, entries []Entry) error {
 	a, buf, rest := w.active(), w.buf[:0], entries
-	if err := files.SizeAtLeast(a.file, uint64(a.size)); err != nil { // somebody has cut it
+	if err := files.SizeAtLeast(a.file, uint64(a.size)); err != nil { // truncated from outside
 		w.poisoned = err
 		return w.usable("append to log")
 	}

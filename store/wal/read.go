@@ -9,10 +9,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Entries returns the entries [lo,hi), or the first of them whose data is
-// together at most maxBytes, but always one; maxBytes <= 0 is no limit. Recent
-// ones come from memory, older ones from disk with their checksums verified.
-// Their Data must not be changed.
+// Entries returns the entries [lo,hi), limited to maxBytes of data but at least one entry. maxBytes <= 0 means no
+// limit. Recent entries come from memory, older ones from disk with their checksums verified. Their Data must not be
+// changed.
 //
 // not_found wraps ErrCompacted or ErrUnavailable; corrupt names the file
 // and the offset.
@@ -66,7 +65,7 @@ func (c *collector) take(entries []Entry) {
 	}
 }
 
-// read returns those entries of the frame that are still the log's.
+// read returns the entries of the frame that are still part of the log.
 func (r *frameRef) read() ([]Entry, error) {
 	const op = "read log"
 	p := make([]byte, r.bytes)

@@ -23,14 +23,12 @@ type Recovery struct {
 
 // Open reads the log, or begins an empty one at index 1.
 //
-// A damaged tail of the newest segment is an append that was never acknowledged
-// and is dropped. Damage with proof of having been durable (an older segment, or
-// a later frame that says so), and a hole between segments, is corrupt with file
-// and offset; nothing is changed then.
+// A damaged tail of the newest segment is an append that was never acknowledged and is dropped. Open returns corrupt,
+// with file and offset, for a hole between segments and for damage to bytes that were provably durable: they are in an
+// older segment, or a later frame records them as synced. It changes nothing then.
 //
-// What survives in the newest segment is written again into a fresh one and
-// synced before Open returns: a sync may have failed before the crash, and
-// then bytes that can be read now may be gone after the next one.
+// The intact part of the newest segment is written again into a fresh one and synced before Open returns: a sync may
+// have failed before the crash, and then bytes that can be read now may be gone after the next one.
 func Open(fsys vfs.FS, opt Options) (*Log, *Recovery, error) {
 	const op = "open log"
 	if opt.SegmentBytes <= 0 {
@@ -92,7 +90,7 @@ func (r *recoverer) run() error {
 	return r.renew()
 }
 
-// asItIs ends a recovery that changes nothing.
+// asItIs finishes a read-only recovery.
 func (r *recoverer) asItIs(void []*segment) error {
 	r.w.poisoned = errReadOnly
 	if len(r.w.segments) == 0 {
@@ -158,7 +156,7 @@ func damaged(name string, offset int64, err error) error {
 
 // splitVoid separates the segments that a newer one supersedes.
 func splitVoid(segments []*segment) (void, live []*segment) {
-	lowest := uint64(math.MaxUint64) // of what the segments seen so far, all newer, supersede
+	lowest := uint64(math.MaxUint64) // lowest sequence that a newer segment supersedes
 	for _, s := range slices.Backward(segments) {
 		if s.seq >= lowest {
 			void = append(void, s)
@@ -201,8 +199,7 @@ func (r *recoverer) readSegment(s *segment, oldest, newest bool) error {
 	return nil
 }
 
-// readFrames adds frames up to the end of the file, or up to a torn tail where
-// one may be.
+// readFrames adds frames up to the end of the file, or up to a torn tail in the newest segment.
 func (r *recoverer) readFrames(s *segment, newest bool) (end int64, err error) {
 	win := files.NewWindow(s.file, s.size)
 	for off := int64(segmentHeader); ; {
@@ -313,8 +310,8 @@ func frameAt(win *files.Window, off int64) (frame, int, error) {
 	return f, n, err
 }
 
-// durableBeyond looks behind damage at off for an intact frame that was written
-// when the segment was already durable beyond off.
+// durableBeyond reports whether the damage at off is followed by an intact frame that was written when the segment was
+// already durable beyond off.
 func durableBeyond(win *files.Window, off int64) (bool, error) {
 	for at := off + 1; at+frameHeader <= win.Size; at++ {
 		p, err := win.Need(at, files.WindowBytes/2)
@@ -347,9 +344,8 @@ func indexFrameMagic(p []byte) int {
 	return -1
 }
 
-// HoldsEntries reports whether log/ holds anything. The log of a member goes on after a
-// snapshot, so that the name of a segment tells; only what may be a log at its very
-// beginning is read.
+// HoldsEntries reports whether log/ holds anything. A member's log starts after a snapshot, so a segment's name usually
+// answers that. Only a log that starts at index 1 is read.
 func HoldsEntries(fsys vfs.FS) (bool, error) {
 	names, err := files.ListIfThere(fsys, files.LogDir)
 	if err != nil {

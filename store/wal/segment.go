@@ -15,8 +15,8 @@ import (
 // the frames of from, all durable. It gets its name only when it is complete and
 // synced: a segment under log/ is never half written by a creation.
 //
-// cluster_full and unavailable leave nothing behind; when it cannot be known
-// whether the name is there, the log is poisoned.
+// cluster_full and unavailable leave nothing behind; if it is unknown whether the rename is durable, the log is
+// poisoned.
 func (w *Log) createSegment(s *segment, from *segment) error {
 	const op = "begin log segment"
 	tmp := path.Join(files.TmpDir, s.name())
@@ -38,8 +38,8 @@ func (w *Log) createSegment(s *segment, from *segment) error {
 		s.file, err = w.fs.Open(s.path())
 	}
 	if err != nil {
-		// The segment may or may not be found at the next start. What were appended to
-		// the old one now could then be void.
+		// The segment may or may not be found at the next start. If it is, entries appended to the old segment from now
+		// on would be discarded.
 		w.poisoned = err
 		return model.Errorf(model.CodeInternal, op, "%s: end this process and check the disk: %w", what, err)
 	}
@@ -47,8 +47,8 @@ func (w *Log) createSegment(s *segment, from *segment) error {
 	return nil
 }
 
-// keep makes sure that a restart finds a segment: should somebody have deleted or replaced
-// its file, it is written again from the descriptor that is still open.
+// keep makes sure that a restart finds a segment. If its file was deleted or replaced, keep rewrites it from the open
+// descriptor.
 func (w *Log) keep(s *segment) error {
 	err := s.file.Linked()
 	if !errors.Is(err, vfs.ErrUnlinked) {
@@ -68,7 +68,7 @@ func (w *Log) keep(s *segment) error {
 	return nil
 }
 
-// keepOneMore looks after the older segments, one with each sync.
+// keepOneMore calls keep for one of the older segments, a different one with each sync.
 func (w *Log) keepOneMore() error {
 	older := w.segments[:len(w.segments)-1]
 	if len(older) == 0 {
@@ -106,9 +106,8 @@ func removeSegment(fsys vfs.FS, name string) error {
 	return nil
 }
 
-// TruncateBefore drops the segments, but the active one, whose entries are all
-// below index, durably. Entries below index that share a segment with others
-// stay readable. It runs beside Append.
+// TruncateBefore durably deletes the segments whose entries are all below index, except the active one. Entries below
+// index that share a segment with others stay readable. It may be called concurrently with Append.
 func (w *Log) TruncateBefore(index uint64) error {
 	const op = "truncate log"
 	w.work.Lock()
@@ -168,7 +167,7 @@ func (w *Log) Reset(index, term uint64) error {
 		if err := s.file.Close(); err != nil {
 			return files.Error(model.CodeUnavailable, op, s.path()+" cannot be closed", err)
 		}
-		// Void already; a start that finds it removes it.
+		// The segment is already superseded. If this fails, the next start removes it.
 		if err := removeSegment(w.fs, s.path()); err != nil {
 			return fmt.Errorf("the log was reset: %w", err)
 		}

@@ -25,7 +25,7 @@ type Config struct {
 	VolumePath      func(volume, generation uint64) string // of a volume's actor on its members
 	// Every is the pause between two pieces of the commit journal; 0: backups only, no archive.
 	Every time.Duration
-	// CheckpointAfter so many pieces the whole catalog is written again; 0: the default.
+	// CheckpointAfter is the number of journal pieces between two checkpoints; 0 means the default.
 	CheckpointAfter int
 }
 
@@ -41,8 +41,8 @@ type Archive struct {
 	task    *task        // nil: nothing is under way
 	read    *journalRead // the newest read of the log
 	gone    uint64       // the log is known to have been truncated up to here
-	covers  uint64       // what matters up to this log index is in the archive
-	coverAt time.Time    // when that was all there was
+	covers  uint64       // the archive is complete up to this log index
+	coverAt time.Time    // when the archive was last up to date
 	written int64        // of the newest item, in Unix milliseconds
 	newest  time.Time    // when the newest checkpoint was complete; zero: by an earlier master
 	failure string
@@ -50,7 +50,7 @@ type Archive struct {
 	backups []*backupWait
 }
 
-// task is what is under way; one at a time, step by step.
+// task is the work in progress. Only one task runs at a time.
 type task struct {
 	what  string
 	since time.Time // of its newest step
@@ -58,10 +58,10 @@ type task struct {
 	write *fileWrite
 }
 
-// stepPatience is how long one step may take, then the whole is begun anew.
+// stepPatience is the timeout of one step. After it, the task starts over.
 const stepPatience = 15 * time.Second
 
-// maxRetires bounds the files that are given up in one round.
+// maxRetires bounds the files that are deleted in one round.
 const maxRetires = 64
 
 type due struct{}
@@ -105,7 +105,7 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 
 func (a *Archive) onStarted(ctx *runtime.Context) {
 	a.Start(ctx)
-	a.number = ctx.Rand() >> 16 << 16 // a restarted actor must not take an old answer for its own
+	a.number = ctx.Rand() >> 16 << 16 // random, so that replies from before a restart do not match
 	a.coverAt = ctx.Now()
 	ctx.After(min(a.every(), firstRound), due{})
 }
@@ -126,7 +126,7 @@ func (a *Archive) every() time.Duration {
 func (a *Archive) onDue(ctx *runtime.Context) {
 	pause := a.every()
 	if !a.listed && a.failure == "" {
-		pause = min(pause, firstRound) // its start may not be in the log yet
+		pause = min(pause, firstRound) // this master's epoch may not be in the log yet
 	}
 	ctx.After(pause, due{})
 	a.Expire(ctx.Now())
@@ -189,7 +189,7 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	status, page := m.Answers[0].GetStatus(), m.Answers[1].GetList()
 	a.cluster = status.GetCluster()
-	// Before its start is in the log this master sees the rows of an earlier one.
+	// Until this master's epoch is in the log, the rows may be outdated.
 	if page == nil || page.Error != nil || a.cluster.GetTerm() != a.cfg.Term || a.cluster.GetGeneration() != a.cfg.Generation {
 		a.task = nil
 		return
@@ -206,15 +206,14 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 		return
 	}
 	if a.covers == 0 && a.written > 0 {
-		// An earlier master has come this far, and what it did not write may be older than
-		// this one's start.
+		// Count the lag from the previous master's last write, because unarchived entries may predate this master.
 		a.coverAt = time.UnixMilli(a.written)
 	}
 	a.task, a.listed = nil, true
 	a.next(ctx)
 }
 
-// plan compares what is there with what should be.
+// plan decides, from the files in the archive, which files to write and to delete.
 func (a *Archive) plan() rules.Output {
 	in := rules.Input{Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.gone, Segments: a.cfg.CheckpointAfter}
 	for _, path := range slices.Sorted(maps.Keys(a.items)) {
@@ -226,7 +225,7 @@ func (a *Archive) plan() rules.Output {
 	return rules.Plan(in)
 }
 
-// next does the next thing that is due.
+// next deletes obsolete files, and starts a checkpoint or the next piece of the journal.
 func (a *Archive) next(ctx *runtime.Context) {
 	plan := a.plan()
 	a.retire(ctx, plan.Retire)

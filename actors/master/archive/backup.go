@@ -15,7 +15,7 @@ type backupWait struct {
 	to      *actor.PID
 	header  *messages.Header
 	number  uint64
-	index   uint64 // that it must show; 0: a quorum is being asked
+	index   uint64 // that the snapshot must include; 0 while ReadIndex is pending
 	since   time.Time
 	askedAt time.Time
 }
@@ -24,11 +24,10 @@ type backupWait struct {
 const (
 	maxBackups     = 16
 	backupPatience = 25 * time.Second
-	backupAgain    = 2 * time.Second // then a question is repeated
+	backupAgain    = 2 * time.Second // retry interval
 )
 
-// onPrepareBackup asks a quorum how far the log is: a backup shows every write that
-// was acknowledged before it was asked for.
+// onPrepareBackup gets a read index first, so that the backup includes every write acknowledged before the request.
 func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBackup) {
 	if len(a.backups) >= maxBackups {
 		a.answerBackup(ctx, &backupWait{to: ctx.Sender(), header: m.Header}, nil, model.Errorf(model.CodeOverloaded, "backup",
@@ -41,7 +40,7 @@ func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBacku
 	a.askBackup(ctx, b)
 }
 
-// askBackup asks for what a backup waits for.
+// askBackup requests the backup's read index, or a snapshot once the index is known.
 func (a *Archive) askBackup(ctx *runtime.Context, b *backupWait) {
 	b.askedAt = ctx.Now()
 	log := ctx.Runtime().Local(a.cfg.LogPath)
@@ -61,7 +60,7 @@ func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply
 	}
 }
 
-// backupTaken answers those whom a snapshot shows enough, and asks again for others.
+// backupTaken answers the backup requests whose index the snapshot includes. The sweep retries the others.
 func (a *Archive) backupTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	if m.Error != nil {
 		return // asked again by the sweep

@@ -6,7 +6,7 @@ import (
 	"tiercel/messages"
 )
 
-// checkpointing is a catalog snapshot on its way into volumes, in parts.
+// checkpointing is a catalog snapshot that is being written to volumes, in parts.
 type checkpointing struct {
 	index  uint64 // 0: the snapshot is being taken
 	number uint64 // of the request under way
@@ -16,14 +16,13 @@ type checkpointing struct {
 	body   []byte // of the part that is being read
 }
 
-// beginCheckpoint has a snapshot taken: the same file that the log relies on, verified
-// when it is whole.
+// beginCheckpoint requests a snapshot. It is the same verified file that the log uses.
 func (a *Archive) beginCheckpoint(ctx *runtime.Context) {
 	a.begin(ctx, "write a checkpoint").check = &checkpointing{}
 	ctx.Request(ctx.Runtime().Local(a.cfg.LogPath), &messages.WantSnapshot{Header: &messages.Header{}})
 }
 
-// checkpoint is the one under way, or nil.
+// checkpoint returns the checkpoint in progress, or nil.
 func (a *Archive) checkpoint() *checkpointing {
 	if a.task == nil {
 		return nil
@@ -54,7 +53,7 @@ func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
 	})
 }
 
-// onPiece gathers pieces to a part, and writes it.
+// onPiece collects pieces of the snapshot, and writes each complete part.
 func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
 	c := a.checkpoint()
 	if c == nil || m.Header.GetRequest() != c.number || m.Offset != c.offset {
@@ -74,7 +73,7 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 		Kind: rules.Checkpoint, Generation: a.cfg.Generation, Index: c.index, Part: c.part,
 		Of: uint32((c.total + rules.PartBytes - 1) / rules.PartBytes),
 	}
-	body := c.body // pieces are a whole fraction of a part
+	body := c.body // the part size is a multiple of the piece size
 	c.body = nil
 	a.writeFile(ctx, a.task, item, body, func(ctx *runtime.Context) { a.partWritten(ctx, c, item) })
 }

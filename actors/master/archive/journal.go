@@ -15,7 +15,8 @@ import (
 // Sizes of the journal.
 const (
 	segmentBytes = 3 << 20 // of entries in one segment, about
-	// worthBytes of entries that do not matter are written all the same, or each round would read them again.
+	// worthBytes is the size from which entries are archived even if a recovery does not need them. Otherwise each
+	// round would read them again.
 	worthBytes = 1 << 20
 )
 
@@ -24,7 +25,7 @@ type journalRead struct {
 	number  uint64
 	from    uint64
 	at      time.Time
-	applied uint64 // as the answer says
+	applied uint64 // from the reply
 }
 
 func (r *journalRead) seen() uint64 {
@@ -34,7 +35,7 @@ func (r *journalRead) seen() uint64 {
 	return r.applied
 }
 
-// readJournal asks for the entries behind the journal's end.
+// readJournal asks for the entries after the journal's end.
 func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 	a.begin(ctx, "read the log")
 	a.number++
@@ -44,7 +45,7 @@ func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 	})
 }
 
-// onLogRead writes a segment when something in it is worth it.
+// onLogRead writes the entries as a journal segment, if they are worth archiving.
 func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply) {
 	r := a.read
 	if a.task == nil || r == nil || m.Header.GetRequest() != r.number {
@@ -79,7 +80,7 @@ func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply) {
 	a.writeSegment(ctx, entries, whole)
 }
 
-// worth reports whether a recovery would miss these entries.
+// worth reports whether a recovery needs any of these entries, or their size has reached worthBytes.
 func (a *Archive) worth(entries []*messages.LogEntry) bool {
 	bytes := 0
 	for _, e := range entries {

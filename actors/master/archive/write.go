@@ -10,9 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// fileWrite is one file of the archive on the ordinary way of a write: a volume of
-// tier 1 is granted, every member has fsynced the record, then the log names it. The
-// record itself says what it is, so a recovery finds it without the log.
+// fileWrite is an archive file being written. It takes the normal write path: get a tier 1 volume, append to all
+// members, commit to the log. The record includes its path, so a recovery finds it without the log.
 type fileWrite struct {
 	item    rules.Item
 	body    []byte
@@ -36,7 +35,7 @@ func (a *Archive) writeFile(ctx *runtime.Context, task *task, item rules.Item, b
 	})
 }
 
-// writing is the file under way, if the number is its own.
+// writing returns the write in progress if it has this number, and nil otherwise.
 func (a *Archive) writing(number uint64) *fileWrite {
 	if a.task == nil || a.task.write == nil || a.task.write.number != number {
 		return nil
@@ -65,8 +64,8 @@ func (a *Archive) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 	}
 }
 
-// onAppended lets the log name a record that every member has on its disk; what is
-// less is none, for the day it is needed is the day on which disks are missing.
+// onAppended commits a record only if every member has fsynced it, because the archive is needed exactly when disks are
+// lost.
 func (a *Archive) onAppended(ctx *runtime.Context, m *messages.AppendRecordsReply) {
 	for _, item := range m.Items {
 		w := a.writing(item.Item)

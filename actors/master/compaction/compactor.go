@@ -26,13 +26,13 @@ type Config struct {
 	VolumePath      func(volume, generation uint64) string // of a volume's actor on its members
 }
 
-// Compactor is the actor. What it lost on the way, the next pass finds again.
+// Compactor is the actor. It does not retry a failed move: the next pass finds the extent again.
 type Compactor struct {
 	propose.Proposer
 	cfg     Config
 	next    uint64 // number of the newest request
-	lookup  uint64 // number of the newest question for the rows
-	applied uint64 // log index that it showed; a walk begins at or above it
+	lookup  uint64 // number of the newest lookup of the rows
+	applied uint64 // applied index of that lookup; a pass reads at or above it
 	cluster *messages.ClusterRow
 	nodes   []string // workers, in order
 	workers []*messages.WorkerRow
@@ -42,9 +42,9 @@ type Compactor struct {
 	asked   map[uint64]time.Time // RetireVolume and DropVolume under way, by volume
 
 	pass   *pass
-	rest   time.Time       // no pass before
-	barren int             // passes that moved nothing, one after the other
-	told   map[uint64]bool // versions of files that cannot be read
+	rest   time.Time       // earliest start of the next pass
+	barren int             // consecutive passes that moved nothing
+	told   map[uint64]bool // versions of the unreadable files already logged
 	short  map[string]bool // workers whose disk is short of space
 }
 
@@ -52,8 +52,8 @@ type Compactor struct {
 const (
 	compactEvery = 2 * time.Second
 	compactShort = time.Second            // while a disk is short of space
-	compactBusy  = 250 * time.Millisecond // while something is being emptied
-	compactSteps = 5 * time.Second        // patience with one step
+	compactBusy  = 250 * time.Millisecond // while a volume is being emptied
+	compactSteps = 5 * time.Second        // timeout of one step
 )
 
 type due struct{}
@@ -131,7 +131,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	c.applied = s.Applied
 	c.cluster, c.nodes, c.workers = s.Cluster, s.WorkerNodes, s.Workers
-	// Before its start is in the log this master sees the rows of an earlier one.
+	// Until this master's epoch is in the log, the rows may be outdated.
 	if c.cluster.GetTerm() != c.cfg.Term || c.cluster.GetGeneration() != c.cfg.Generation {
 		return
 	}
@@ -144,8 +144,8 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	c.judge(ctx, s.Volumes)
 }
 
-// judge retires what is worth it, drops what is empty, and begins a pass over the
-// rest.
+// judge retires the volumes that are worth compacting, drops the empty retiring ones, and starts a pass over the other
+// retiring ones.
 func (c *Compactor) judge(ctx *runtime.Context, rows []*messages.VolumeRow) {
 	rows = rules.Keeping(rows, license.Of(c.cluster.GetLicense()).SingleCopyTiers()) // none would lose copies
 	clear(c.rows)
@@ -173,7 +173,7 @@ func (c *Compactor) judge(ctx *runtime.Context, rows []*messages.VolumeRow) {
 			named = append(named, id)
 		}
 	}
-	// actors/master/repair makes a job of what is retiring; moves count against its bandwidth.
+	// actors/master/repair creates a job for the retiring volumes. Moves count against its bandwidth.
 	if len(named) > 0 && c.job != nil && !ctx.Now().Before(c.rest) {
 		c.begin(ctx, named)
 	}
@@ -190,7 +190,7 @@ func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
 
 func (c *Compactor) isShort(node string) bool { return c.short[node] }
 
-// drop proposes to drop a volume; apply refuses while anything names it.
+// drop proposes to drop a volume. The catalog refuses while any extent refers to it.
 func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 	row := c.rows[id]
 	c.once(ctx, id, "drop a volume", &messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{
@@ -198,8 +198,8 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 	}}}, func(ctx *runtime.Context) { c.deleteCopies(ctx, row) })
 }
 
-// deleteCopies frees the space of a dropped volume at once. The sweep of
-// actors/master/repair finds the copies of workers that do not hear of it now.
+// deleteCopies frees the space of a dropped volume at once. The sweep of actors/master/repair finds the copies of
+// workers that miss the order.
 func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) {
 	for _, m := range row.Members {
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), c.cfg.WorkerPath), &messages.DropCopy{

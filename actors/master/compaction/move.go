@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// moveStep is how far an extent has come.
+// moveStep is the current step of a move.
 type moveStep uint8
 
 const (
@@ -22,7 +22,7 @@ const (
 	moveCommitting
 )
 
-// compactProof is the pause between two questions whether the members have it.
+// compactProof is the interval at which the members' watermarks are polled.
 const compactProof = 300 * time.Millisecond
 
 // move is one extent on its way to another volume.
@@ -30,13 +30,13 @@ type move struct {
 	id       uint64 // of the request, the item and the grant of every step
 	named    *messages.NamedExtent
 	step     moveStep
-	began    time.Time // with its first read
+	began    time.Time // time of its first read
 	since    time.Time // of the step
 	tier     uint32
 	sources  []string // copies that have not been tried
 	body     []byte
 	members  []string // that must hold it
-	proven   []string // those that have fsynced it
+	proven   []string // members that have fsynced it
 	extent   *messages.Extent
 	proposal uint64
 }
@@ -54,9 +54,8 @@ func (c *Compactor) start(ctx *runtime.Context, n *messages.NamedExtent) {
 	c.askBandwidth(ctx, m)
 }
 
-// sourcesOf lists the verified copies, those on this node and on healthy workers first,
-// and after them the damaged ones: what is read is compared with its checksums, and a
-// copy is bad in a few places.
+// sourcesOf returns the copies to read from: verified ones first (local, then on healthy workers, then the rest), and
+// damaged ones last. Reads verify checksums, and most of a damaged copy is usually intact.
 func (c *Compactor) sourcesOf(row *messages.VolumeRow) []string {
 	var here, healthy, others, damaged []string
 	for _, m := range row.Members {
@@ -80,7 +79,7 @@ func (c *Compactor) to(ctx *runtime.Context, m *move, step moveStep) {
 	m.step, m.since = step, ctx.Now()
 }
 
-// moveOf is the move that an answer is for, if it still waits for that.
+// moveOf returns the move with this id if it is at this step, and nil otherwise.
 func (c *Compactor) moveOf(id uint64, step moveStep) *move {
 	if c.pass == nil {
 		return nil
@@ -110,8 +109,8 @@ func (c *Compactor) readNext(ctx *runtime.Context, m *move) {
 	})
 }
 
-// tellUnread names a file of which a piece can be read from no copy: to the job with each
-// pass, in the log once.
+// tellUnread reports a file with an extent that no copy can provide. It notifies the job in each pass, and logs an
+// error once.
 func (c *Compactor) tellUnread(ctx *runtime.Context, m *move) {
 	at := m.named
 	if !rules.Damaged(c.rows[at.Extent.Volume]) {
@@ -151,10 +150,9 @@ func (c *Compactor) onRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	})
 }
 
-// onBegun sends the content to the primary of the volume that was granted. A record
-// that compaction writes carries session 0, which no gateway has, and the version of
-// the file (of an upload its id) as its sequence: by itself it says where it came
-// from, and only the log says that it counts.
+// onBegun sends the content to the primary of the volume that was granted. The record carries session 0, which no
+// gateway uses, and the file's version (or the upload's id) as its sequence. That identifies its origin; it becomes
+// live only through the log.
 func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 	for _, g := range r.Grants {
 		m := c.moveOf(g.Item, moveBeginning)
@@ -206,13 +204,13 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 		Moves: []*messages.ExtentMove{{Position: n.Position, From: n.Extent, To: m.extent}},
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if c.pass != nil && !o.Dropped {
-			c.pass.moved++ // or the file has changed meanwhile, which is as good
+			c.pass.moved++ // a refusal counts too: the file has changed meanwhile
 		}
 		c.end(ctx, m)
 	})
 }
 
-// prove asks the members that have not said so how far their copies are durable.
+// prove requests the watermarks of the members that have not confirmed the record.
 func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 	c.to(ctx, m, moveProving)
 	for _, node := range m.members {

@@ -13,27 +13,25 @@ const (
 	passRows  = 256      // rows of the catalog in one page
 	passMoves = 64       // extents on their way at once
 	passBytes = 64 << 20 // of their content
-	// Patience with a granted move until its volume's members have it, and with one
-	// answer on the way there.
+	// Timeouts: movePatience from a move's grant until all members have the extent, stepLimit for one reply.
 	movePatience = 15 * time.Second
 	stepLimit    = 10 * time.Second
 	// passWaiting is how many moves wait for bandwidth at once, each for at most waitLimit. Then the next pass asks
 	// again.
 	passWaiting = 4
 	waitLimit   = 2 * time.Minute
-	// passRest is the pause after a pass that moved nothing: what is in its way is
-	// rarely gone at once, and what is damaged in every copy stays. It doubles.
+	// passRest is the pause after a pass that moved nothing, because the cause rarely disappears at once. It doubles up
+	// to passRestMax.
 	passRest    = 5 * time.Second
 	passRestMax = time.Minute
-	// maxTold files that cannot be read are remembered, so that the log names each once.
+	// maxTold limits how many unreadable files are remembered in order to log each only once.
 	maxTold = 10_000
-	// passFailures end a volume's part in a pass: its copies are out of reach, and
-	// the others should not wait for that again and again.
+	// passFailures is the number of unreadable extents after which a pass skips a volume, so that its timeouts do not
+	// delay the other volumes.
 	passFailures = 64
 )
 
-// pass is one walk over the catalog: what lies in the volumes it began with is
-// moved, a bounded number of extents at a time.
+// pass is one walk over the catalog. It moves the extents of a fixed set of volumes, a bounded number at a time.
 type pass struct {
 	volumes []uint64 // that are being emptied
 	after   string   // where the next page begins
@@ -45,18 +43,17 @@ type pass struct {
 	bytes   uint64         // of their content
 	any     bool           // something was found
 	moved   int            // extents whose new place is in the log
-	going   bool           // goOn is at work
+	going   bool           // goOn is running
 	failed  map[uint64]int // extents that could not be read, by volume
 }
 
-// begin starts a pass over the volumes that are still named.
+// begin starts a pass over the volumes that still hold live extents.
 func (c *Compactor) begin(ctx *runtime.Context, volumes []uint64) {
 	c.pass = &pass{volumes: volumes, failed: make(map[uint64]int)}
 	c.goOn(ctx)
 }
 
-// goOn asks for the next page, starts what fits into the window, and ends the pass
-// when there is no more.
+// goOn starts as many moves as the window allows, requests the next page, and ends the pass after the last move.
 func (c *Compactor) goOn(ctx *runtime.Context) {
 	p := c.pass
 	if p == nil || p.going {
@@ -84,7 +81,7 @@ func (c *Compactor) goOn(ctx *runtime.Context) {
 	}
 }
 
-// room reports whether the next extent may set out.
+// room reports whether the next move may start.
 func (p *pass) room() bool {
 	if len(p.found) == 0 || len(p.moves) >= passMoves || p.bytes > 0 && p.bytes+p.found[0].Extent.GetBodyBytes() > passBytes {
 		return false
@@ -113,9 +110,8 @@ func (c *Compactor) onPage(ctx *runtime.Context, request uint64, m *messages.Fin
 	c.goOn(ctx)
 }
 
-// endPass leaves the rest to the next pass. If nothing was found although there are
-// live bytes, they belong to manifests whose release is under way: each entry of
-// the log releases a piece, a refused drop too.
+// endPass ends the pass and schedules the next. If it found no extents, the remaining live bytes belong to manifests
+// that are being released. Each log entry releases a part of them, so even a refused drop makes progress.
 func (c *Compactor) endPass(ctx *runtime.Context) {
 	p := c.pass
 	c.pass = nil
@@ -134,7 +130,7 @@ func (c *Compactor) endPass(ctx *runtime.Context) {
 	}
 }
 
-// sweep gives up steps that got no answer; the next pass finds what they were for.
+// sweep handles timeouts of the pass. The next pass retries the moves that it abandons.
 func (c *Compactor) sweep(ctx *runtime.Context) {
 	p := c.pass
 	if p == nil {

@@ -40,8 +40,8 @@ type Func func(ctx *runtime.Context, msg any)
 // Receive calls f.
 func (f Func) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 
-// New knows a master "m" and workers "w-1" to "w-<n>", which are nodes of the world without actors until
-// a test starts some. A catalog and a log run on "m" under those names.
+// New creates a master "m" and workers "w-1" to "w-<n>", which are nodes of the world without actors until a test
+// starts some. Fakes named "catalog" and "log" run on "m".
 func New(t *testing.T, workers int) *Rig {
 	r := &Rig{
 		T: t, World: sim.NewWorld(1, sim.Options{}), Conf: &raftpb.ConfState{Voters: []uint64{1}}, Refuse: make(map[string]string),
@@ -118,8 +118,8 @@ func (r *Rig) Log(ctx *runtime.Context, msg any) {
 	}
 }
 
-// Coordinator plays the coordinator: it takes every command, keeps it in Logged, and does to the rows of
-// workers what the catalog would.
+// Coordinator plays the coordinator: it takes every command, keeps it in Logged, and updates the workers' rows as the
+// catalog would.
 func (r *Rig) Coordinator(ctx *runtime.Context, msg any) {
 	m, ok := msg.(*messages.Commit)
 	if !ok {

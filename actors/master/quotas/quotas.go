@@ -22,23 +22,23 @@ type Config struct {
 type Quotas struct {
 	propose.Proposer
 	cfg       Config
-	next      uint64 // number of the newest question
+	next      uint64 // number of the newest request
 	lookups   map[uint64]pendingLookup
 	described map[uint64]describing
 	histories map[string]*quota.History // of tenants with a limit
 	verifying []verifying
-	surveyed  time.Time // when the survey under way last went on
+	surveyed  time.Time // time of the running survey's last step
 }
 
 type due struct{}
 
-// pendingLookup is a question to the catalog and what to do with its answer.
+// pendingLookup is a lookup in the catalog and its callback.
 type pendingLookup struct {
 	since time.Time
 	then  func(*runtime.Context, *messages.LookupAnswer)
 }
 
-// describing is a list that waits for what is reserved.
+// describing is a pending DescribeReserved request and its callback.
 type describing struct {
 	since time.Time
 	then  func(*runtime.Context, []int64)
@@ -49,7 +49,7 @@ const (
 	sampleEvery = 5 * time.Second
 	// samplePage bounds the tenants in one answer of the catalog.
 	samplePage = 5000
-	// maxQuestions bounds those that wait for one check of the usage.
+	// maxQuestions bounds the requests that wait for one check of the usage.
 	maxQuestions = 1000
 	// defaultQuotasPage bounds a list that names no limit.
 	defaultQuotasPage = 1000
@@ -90,7 +90,7 @@ func (q *Quotas) onStarted(ctx *runtime.Context) {
 	q.onDue(ctx)
 }
 
-// onDue takes samples, and forgets questions that were never answered.
+// onDue takes samples, and forgets requests that were never answered.
 func (q *Quotas) onDue(ctx *runtime.Context) {
 	ctx.After(sampleEvery, due{})
 	now := ctx.Now()
@@ -108,8 +108,7 @@ func (q *Quotas) onDue(ctx *runtime.Context) {
 	q.sample(ctx, "", make(map[string]bool))
 }
 
-// sample notes the usage of a page of tenants with a limit, then of the next; met are
-// those of this round.
+// sample records the usage of all tenants with a limit, page by page. met collects the tenants seen in this round.
 func (q *Quotas) sample(ctx *runtime.Context, after string, met map[string]bool) {
 	q.ask(ctx, &messages.LookupItem{Kind: &messages.LookupItem_ListTenants{
 		ListTenants: &messages.ListTenants{After: after, Limit: samplePage, LimitedOnly: true},
@@ -137,7 +136,7 @@ func (q *Quotas) sample(ctx *runtime.Context, after string, met map[string]bool)
 	})
 }
 
-// ask puts one question to the catalog.
+// ask sends one lookup to the catalog.
 func (q *Quotas) ask(ctx *runtime.Context, item *messages.LookupItem, then func(*runtime.Context, *messages.LookupAnswer)) {
 	q.next++
 	q.lookups[q.next] = pendingLookup{since: ctx.Now(), then: then}
@@ -209,7 +208,7 @@ func (q *Quotas) onReserved(ctx *runtime.Context, m *messages.DescribeReservedRe
 	d.then(ctx, m.ReservedBytes)
 }
 
-// info is what is known of a tenant.
+// info returns a tenant's limit, usage, reservations and forecast.
 func (q *Quotas) info(now time.Time, t *messages.NamedTenant, reserved int64) *messages.QuotaInfo {
 	info := &messages.QuotaInfo{
 		Tenant: t.Name, Limited: t.Row.Limited, LimitBytes: t.Row.LimitBytes, UsedBytes: t.Row.UsedBytes, Files: t.Row.Files, ReservedBytes: reserved,
@@ -222,7 +221,7 @@ func (q *Quotas) info(now time.Time, t *messages.NamedTenant, reserved int64) *m
 	return info
 }
 
-// onChange sets a limit or takes it away, and answers with how the tenant stands then.
+// onChange sets or removes a limit, and replies with the tenant's new state.
 func (q *Quotas) onChange(ctx *runtime.Context, m *messages.ChangeQuota) {
 	to, header := ctx.Sender(), messages.ReplyHeader(m.Header)
 	cmd := &messages.Command{Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: m.Tenant, LimitBytes: m.LimitBytes}}}

@@ -10,21 +10,21 @@ import (
 	"tiercel/messages"
 )
 
-// verifying is a question whether usage is what the files come to.
+// verifying is a pending VerifyQuotas request.
 type verifying struct {
 	to     *actor.PID
 	header *messages.Header
 }
 
 const (
-	// surveyRows are added in one go: applying waits for that.
+	// surveyRows is the number of rows counted in one step. The catalog applies no entries during a step.
 	surveyRows = 2000
 	// surveyPatience is how long one step may go without an answer.
 	surveyPatience = 10 * time.Second
 )
 
-// onVerify has the catalog add up every file. Requests that arrive meanwhile get the same result, which is that of the
-// end of the count.
+// onVerify has the catalog add up every file. Requests that arrive meanwhile get the same result, which is valid as of
+// the end of the count.
 func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
 	if len(q.verifying) >= maxQuestions {
 		ctx.Reply(&messages.VerifyQuotasReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(

@@ -27,7 +27,7 @@ func Errorf(err error, code model.Code, op, format string, args ...any) *model.E
 	return e
 }
 
-// ReadFailure marks err as an error of reading, as opposed to bytes that are wrong.
+// ReadFailure marks err as an I/O error, as opposed to corrupt content.
 func ReadFailure(err error) error { return readError{err} }
 
 // IsReadFailure reports whether err, or an error that it wraps, was marked by ReadFailure.

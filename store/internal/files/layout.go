@@ -18,11 +18,11 @@ const (
 	TmpDir        = "tmp"
 )
 
-// TierDir is where the volumes of a tier lie.
+// TierDir returns the directory of a tier's volumes.
 func TierDir(tier model.Tier) string { return fmt.Sprintf("%s/t%d", VolumesDir, tier) }
 
-// SyncAside makes durable what a killed process may have moved to quarantine/, before
-// anybody makes durable that it is not in its old place.
+// SyncAside syncs the volume directories in quarantine/. Call it before syncing volumes/: if a killed process moved a
+// file, its new name must be durable before its removal from the old place is.
 func SyncAside(fsys vfs.FS) error {
 	names, err := fsys.List(QuarantineDir)
 	for _, name := range names {

@@ -22,8 +22,7 @@ func Replace(fsys vfs.FS, name string, data []byte) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// WriteTmp makes a synced file in tmp/, in place of what an earlier, failed try
-// may have left there.
+// WriteTmp writes and syncs a file in tmp/, replacing any leftover of an earlier attempt.
 func WriteTmp(fsys vfs.FS, tmp string, data []byte) error {
 	f, err := CreateTmp(fsys, tmp)
 	if err != nil {
@@ -36,13 +35,13 @@ func WriteTmp(fsys vfs.FS, tmp string, data []byte) error {
 		err = closeErr
 	}
 	if err != nil {
-		// Space matters more than the leftover's error: it is removed at the next start anyway.
+		// Free the space now. If that fails, the next start removes the file.
 		return errors.Join(err, IgnoreMissing(fsys.Remove(tmp)))
 	}
 	return nil
 }
 
-// CreateTmp makes a file in tmp/, in place of what an earlier, failed try may have left there.
+// CreateTmp creates a file in tmp/, replacing any leftover of an earlier attempt.
 func CreateTmp(fsys vfs.FS, tmp string) (vfs.File, error) {
 	f, err := fsys.Create(tmp)
 	if errors.Is(err, fs.ErrExist) {

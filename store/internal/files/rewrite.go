@@ -8,8 +8,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Rewrite makes a durable file of the first end bytes of src under name, in the place of
-// whatever has that name now.
+// Rewrite durably replaces the file name with the first end bytes of src.
 func Rewrite(fsys vfs.FS, src vfs.File, name string, end uint64) error {
 	tmp := path.Join(TmpDir, path.Base(name))
 	f, err := CreateTmp(fsys, tmp)
@@ -31,8 +30,8 @@ func Rewrite(fsys vfs.FS, src vfs.File, name string, end uint64) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// NotPutBack is the error of a file that was deleted or replaced and that Rewrite could not write
-// again, because of err. It returns nil if err is nil.
+// NotPutBack wraps the error of a Rewrite that failed to restore a deleted or replaced file. It returns nil if err is
+// nil.
 func NotPutBack(err error) error {
 	if err == nil {
 		return nil

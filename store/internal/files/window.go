@@ -21,8 +21,8 @@ type Window struct {
 // NewWindow returns a Window on the first size bytes of r.
 func NewWindow(r io.ReaderAt, size int64) *Window { return &Window{r: r, Size: size} }
 
-// Need returns n bytes at off, or fewer at the end of the file. The slice is
-// valid until the next call. Limits on n are the caller's.
+// Need returns n bytes at off, or fewer at the end of the file. The slice is valid until the next call. The caller must
+// bound n.
 func (w *Window) Need(off int64, n int) ([]byte, error) {
 	if off >= w.Size {
 		return nil, nil
@@ -31,7 +31,7 @@ func (w *Window) Need(off int64, n int) ([]byte, error) {
 	if off >= w.at && off+int64(n) <= w.at+int64(len(w.buf)) {
 		return w.buf[off-w.at:][:n], nil
 	}
-	// Keep what is already here and follows off.
+	// Keep the buffered bytes from off on.
 	kept := 0
 	if off >= w.at && off < w.at+int64(len(w.buf)) {
 		kept = copy(w.buf, w.buf[off-w.at:])

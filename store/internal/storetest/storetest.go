@@ -14,7 +14,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// AssertCode checks an error's code and that its message names what it must.
+// AssertCode checks an error's code and that its message contains each of names.
 func AssertCode(t *testing.T, want model.Code, err error, names ...string) {
 	t.Helper()
 	if !assert.Error(t, err) {
@@ -60,15 +60,13 @@ func Body(seed, size int) []byte {
 	return p
 }
 
-// CrashSuite crashes a scenario before each of its mutating operations in turn,
-// and after the last, loses power with several seeds, and lets Check look at
-// what the next start finds. Between crash and power loss the process may have
-// been killed and the recovery itself crashed half-way: Recover is run on the
-// way for that.
+// CrashSuite crashes a scenario before each of its mutating operations in turn, and after the last. It tries each crash
+// with several seeds and passes the resulting file system to Check. For some seeds it first runs Recover and crashes
+// that too.
 type CrashSuite struct {
 	Seeds    uint64
 	Scenario func(fsys *vfs.MemFS) (acked any) // stops at the first error
-	Recover  func(fsys *vfs.MemFS)             // an opening whose result is thrown away
+	Recover  func(fsys *vfs.MemFS)             // opens the store and discards the result
 	Check    func(t *testing.T, fsys *vfs.MemFS, acked any)
 }
 
