@@ -19,8 +19,8 @@ const maxPieces = 500
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// read returns the pieces with their content from this cluster's files, or with their error. It reads those whose Reuse
-// is as given, and passes the others on. It refuses the call if any piece is outside of the link.
+// read returns the pieces with their content from this cluster's files, or with their error. It reads only the pieces
+// whose Reuse equals reuse, and returns the others unchanged. It refuses the call if any piece is outside of the link.
 func (s *Service) read(ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece, reuse bool) ([]*messages.LinkPiece, error) {
 	query, at := &messages.LinkQuery{Of: messages.LinkQuery_CONTENT}, []int(nil)
 	for i, p := range pieces {

@@ -68,7 +68,7 @@ func (l *lane) pass(ctx context.Context) (found bool, err error) {
 		if err := l.sendPage(ctx, page); err != nil || page.Next == "" {
 			return true, err
 		}
-		if l.queue == messages.LinkQueue_LINK_HELD { // the entries of other queues have left them
+		if l.queue == messages.LinkQueue_LINK_HELD { // other queues drop their entries once they are acknowledged
 			after = page.Next
 		}
 	}
@@ -247,7 +247,7 @@ func (l *lane) sendParts(ctx context.Context, t *transfer) error {
 		return err
 	}
 	size := t.entry.Row.SizeBytes
-	var taken atomic.Uint64 // bytes after those that were there
+	var taken atomic.Uint64 // bytes claimed beyond begun.Offset
 	err = l.each(ctx, window, window, func(ctx context.Context, _ int) error {
 		for {
 			piece := max(l.stride.Load(), size/maxParts+1)

@@ -15,7 +15,7 @@ import (
 // peerPatience bounds the wait for the other cluster in requests that must work without it.
 const peerPatience = 2 * time.Second
 
-// Plan checks a new link as far as that changes nothing, and returns how much of this cluster it would copy.
+// Plan checks a new link without changing anything, and returns how much of this cluster it would copy.
 func (s *Service) Plan(ctx context.Context, asked *messages.LinkRow) (*messages.LinkBacklog, error) {
 	row, err := s.prepare(ctx, asked)
 	if err != nil {
@@ -254,7 +254,7 @@ func (s *Service) freshStatus(ctx context.Context, name string) (*messages.LinkS
 
 func errTwoWay() error { return conflict("both clusters of a two-way link take writes already") }
 
-// promotionEpochs is how far a promotion raises the epoch: beyond a switch of which this cluster has not heard.
+// promotionEpochs is how far a promotion raises the epoch: above any switch that this cluster has missed.
 const promotionEpochs = 3
 
 // Promote makes this cluster the source at once, without the other one. In the answer, CompleteUntilUnixMs is the

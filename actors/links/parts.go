@@ -82,7 +82,7 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 	return end, err
 }
 
-// finish makes the file of its parts, without copying them.
+// finish composes the file from its parts, without copying them.
 func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) error {
 	if err := s.checkLinked(ctx, ref, entry.Path); err != nil {
 		return err

@@ -29,7 +29,7 @@ type Cluster interface {
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 }
 
-// Env is time, concurrency and chance: real in a server, virtual in the simulator.
+// Env provides time, concurrency and randomness: real in a server, virtual in the simulator.
 type Env interface {
 	// Now returns the time of a monotonic clock.
 	Now() time.Time
@@ -37,7 +37,7 @@ type Env interface {
 	Sleep(ctx context.Context, d time.Duration) bool
 	// Timeout returns a context that ends after d.
 	Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	// Go runs f concurrently. wait returns when f has.
+	// Go runs f concurrently. wait blocks until f returns.
 	Go(f func()) (wait func())
 	Random() uint64
 }

@@ -32,7 +32,7 @@ type session struct {
 	ends    [2]*end           // this cluster and the other one
 	row     *messages.LinkRow // when the session began
 	walk    atomic.Pointer[messages.LinkWalk]
-	stride  atomic.Uint64 // content of one call, as the line has lately carried it
+	stride  atomic.Uint64 // bytes per call, adapted to recent throughput
 	sending sync.Map      // paths whose parts are under way
 
 	mu     sync.Mutex
@@ -74,7 +74,7 @@ func (s *session) heartbeats(ctx context.Context) (err error) {
 func (s *session) heartbeat(ctx context.Context) (err error) {
 	ctx, cancel := s.cfg.Env.Timeout(ctx, heartbeatTimeout)
 	defer cancel()
-	walk := s.walk.Load() // before the queues, which then hold all that it has found
+	walk := s.walk.Load() // read before the queues, so that they include all it has found
 	var pages [2]*messages.LinkPage
 	if pages[0], err = s.cfg.Cluster.ReadLink(ctx, s.ends[0].ref, nil, true); err != nil {
 		return err
@@ -134,7 +134,7 @@ const (
 	slowPiece   = 4 * time.Second
 )
 
-// adapt changes the stride after a call has carried so many bytes.
+// adapt adjusts the stride from the size and duration of a call.
 func (s *session) adapt(bytes uint64, took time.Duration) {
 	switch stride := s.stride.Load(); {
 	case took > slowPiece:
@@ -144,7 +144,7 @@ func (s *session) adapt(bytes uint64, took time.Duration) {
 	}
 }
 
-// pay waits until the bandwidth limit allows so many bytes, or the session ends.
+// pay waits until the bandwidth limit allows this many bytes, or the session ends.
 func (s *session) pay(ctx context.Context, bytes uint64) {
 	s.mu.Lock()
 	wait := s.bucket.Take(s.cfg.Env.Now(), bytes)

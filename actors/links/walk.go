@@ -43,7 +43,7 @@ func (s *session) walks(ctx context.Context) error {
 	}
 }
 
-// comparePage advances a walk by one page. If the clusters agree, only a digest crosses the line.
+// comparePage advances a walk by one page. If the clusters agree, only a digest crosses the network.
 func (s *session) comparePage(ctx context.Context, walk *messages.LinkWalk) error {
 	own, err := s.ends[0].query(ctx, &messages.LinkQuery{Of: messages.LinkQuery_FILES, After: walk.After})
 	if err != nil {

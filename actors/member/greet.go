@@ -110,7 +110,7 @@ func (m *Member) admitted(ctx *runtime.Context) {
 	ctx.Send(ctx.Runtime().Local(m.cfg.NodePath), &messages.Admitted{})
 }
 
-// onGreetReply takes over what another node knows of the cluster. It ends this process if the node may not take part.
+// onGreetReply records what another node knows of the cluster. It ends this process if the node may not take part.
 func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 	if !m.forUs(r.Boot) {
 		return
@@ -180,7 +180,7 @@ func (m *Member) refused(ctx *runtime.Context, r *messages.GreetReply, err error
 	}
 }
 
-// follow takes over which node another one believes to be master, if its epoch is newer.
+// follow handles another node's hint about the master, unless its epoch is older.
 func (m *Member) follow(ctx *runtime.Context, r *messages.GreetReply) {
 	epoch := model.Epoch{Generation: r.EpochGeneration, Term: r.EpochTerm}
 	if r.Master == "" || epoch.Less(m.epoch()) || m.master != nil && m.master.Ready && epoch == m.epoch() {

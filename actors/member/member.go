@@ -36,7 +36,7 @@ type Config struct {
 	// Found makes this node the founder of a cluster, which begins with License. It blocks.
 	Found   func(model.ClusterID) error
 	License *messages.LicenseRow
-	// Announced hears what this node waits for until it is admitted. It may be nil.
+	// Announced, if not nil, is called with the reason why this node is not admitted yet.
 	Announced func(ready bool, reason string)
 }
 
@@ -159,7 +159,7 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 }
 
 func (m *Member) onTick(ctx *runtime.Context) {
-	// A process that got no processor time could not hear a master: that time does not count as silence.
+	// A process that got no processor time could not receive announcements: that time does not count as silence.
 	if late := ctx.Now().Sub(m.tickDue); late > 0 && !m.tickDue.IsZero() {
 		m.heard = health.Later(m.heard, late, ctx.Now())
 	}
@@ -184,8 +184,8 @@ func (m *Member) tickEvery() time.Duration {
 	return min(50*time.Millisecond, m.cfg.MasterInterval)
 }
 
-// meet records what was heard of a node, and gives its address to the network. It returns nil for this node itself, and
-// if there are too many peers.
+// meet records a node's address, incarnation and Raft id, and gives its address to the network. It returns nil for this
+// node itself, and if there are too many peers.
 func (m *Member) meet(ctx *runtime.Context, node, address string, incarnation, raftID uint64) *peer {
 	if node == "" || node == string(ctx.Runtime().Node()) {
 		return nil

@@ -17,15 +17,15 @@ import (
 type rosterSync struct {
 	roster     roster.Roster
 	known      uint64 // the roster has every change up to this one
-	newest     uint64 // change that exists
+	newest     uint64 // newest change that the master has announced
 	generation uint64 // of the log that the indexes belong to
 	asking     uint64 // id of the request under way, or 0
 	askedAt    time.Time
 	inVain     int // requests in a row that brought nothing new
 }
 
-// A new change is known only to the master, so some requests go there: one in masterShare, and all of a node that has
-// asked other members maxInVain times in vain.
+// A new change is known only to the master, so some requests go there: one in masterShare, and every request after
+// maxInVain useless ones to other members.
 const (
 	masterShare = 16
 	maxInVain   = 8
@@ -37,7 +37,7 @@ const (
 	maxHearsay = 100
 )
 
-// learn takes over what a master's announcement says about peers.
+// learn applies the roster changes in a master's announcement.
 func (m *Member) learn(ctx *runtime.Context, r *messages.MasterReady) {
 	if m.rosterSync.generation != r.EpochGeneration {
 		m.rosterSync = rosterSync{generation: r.EpochGeneration} // another log has other indexes
@@ -95,7 +95,7 @@ func (m *Member) pickPeer(ctx *runtime.Context) string {
 	return master
 }
 
-// caughtUp takes over the reply to a request of askPeers, and requests more if there is more.
+// caughtUp handles the reply to a request of askPeers, and requests more if there is more.
 func (m *Member) caughtUp(ctx *runtime.Context, r *messages.GreetReply) {
 	p := &m.rosterSync
 	if p.asking == 0 || r.Header.GetRequest() != p.asking {
@@ -120,7 +120,7 @@ func (m *Member) tellPeers(ctx *runtime.Context, g *messages.Greet) (peers []*me
 		upTo = max(upTo, p.known)
 	}
 	moved := slices.Sorted(maps.Keys(m.moved))
-	first := int(ctx.Rand() % uint64(max(1, len(moved)))) // if there are too many, each reply has others
+	first := int(ctx.Rand() % uint64(max(1, len(moved)))) // rotate, in case not all fit into one reply
 	for i := range min(maxHearsay, len(moved)) {
 		node := moved[(first+i)%len(moved)]
 		if o := m.peers[node]; o.address != "" && node != g.Node {
@@ -152,7 +152,7 @@ func (m *Member) someNodes(limit int) []string {
 	return out
 }
 
-// question asks a coordinator to announce its master.
+// question returns the message that asks a coordinator for its announcement.
 func (m *Member) question() *messages.MasterReady {
 	return &messages.MasterReady{Roster: m.rosterSync.known}
 }

@@ -109,8 +109,8 @@ func (m *Member) greetUnheard(ctx *runtime.Context) {
 // maxHints limits the addresses kept from discovery; a few are enough to find the others.
 const maxHints = 64
 
-// onDiscovered takes over the addresses that discovery found. It greets them only while there is no master, since all
-// other known addresses may be out of date then.
+// onDiscovered stores the addresses that discovery found. It greets them only while there is no master, since all other
+// known addresses may be out of date then.
 func (m *Member) onDiscovered(ctx *runtime.Context, d *messages.DiscoveredPeers) {
 	own := ctx.Runtime().Address()
 	m.hints = m.hints[:0]
@@ -188,8 +188,8 @@ func (m *Member) ping(ctx *runtime.Context) {
 	}
 }
 
-// onMasterReady takes over a master's announcement unless a newer one is known. An empty message is the gateway of this
-// node, which asks for the newest one.
+// onMasterReady stores a master's announcement unless a newer one is known. An empty message is a request from this
+// node's gateway for the newest announcement.
 func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	if r.Node == "" && r.Reason == "" {
 		if m.master != nil && m.phase == serving {
@@ -222,8 +222,8 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 }
 
-// onHeartbeatAck takes over what the master says about peers, the heartbeat interval and the ranks of candidates. It
-// ends the process if the node's identity is in use elsewhere.
+// onHeartbeatAck applies the master's peers, the heartbeat interval and the ranks of candidates. It ends the process if
+// the node's identity is in use elsewhere.
 func (m *Member) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 	if !m.forUs(a.Boot) {
 		return

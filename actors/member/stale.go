@@ -11,7 +11,7 @@ import (
 	"tiercel/store/datadir"
 )
 
-// staleNoted says that node.yaml records the refusal, or why it does not.
+// staleNoted is the result of recording a refusal in node.yaml.
 type staleNoted struct{ reason, err error }
 
 // noteStale records in node.yaml that this directory was refused as a copy or an old backup, and ends the process. Each

@@ -9,9 +9,8 @@ import (
 	"tiercel/store/wal"
 )
 
-// movedContent says which parts of volumes were written since some log entry, by compaction or because the volume is
-// new: from which offset on, by volume. A log without these entries looks for the content in volumes that were dropped
-// since.
+// movedContent maps a volume to the offset from which it was written after some log entry, by compaction or because the
+// volume is new. A log without these entries looks for the content in volumes that were dropped since.
 type movedContent map[uint64]uint64
 
 // movedSince reads the log from an entry on.

@@ -60,7 +60,7 @@ func GiveUpLog(dir *datadir.Dir, random io.Reader) (*GivenUp, error) {
 }
 
 // keepReplaced keeps the files that were committed from ReplacedFrom on. It writes their list last: if the list exists,
-// redoAll files are kept, and neither the log nor the volumes of that time are needed any more.
+// all files are kept, and neither the log nor the volumes of that time are needed any more.
 func keepReplaced(fs vfs.FS, id datadir.NodeFile) error {
 	dir := fmt.Sprintf("%s%016x-%d", keptPrefix, id.RaftID, id.ReplacedFrom)
 	volumes, _, err := volume.Open(fs, volume.Options{})
@@ -81,8 +81,8 @@ func keepReplaced(fs vfs.FS, id datadir.NodeFile) error {
 	return setAsideVolumes(volumes, part.Volumes)
 }
 
-// setAsideVolumes takes copies of volumes out of use that were created in the replaced part of the log: the cluster may
-// have given their ids to other volumes since.
+// setAsideVolumes quarantines the copies of volumes that were created in the replaced part of the log. The cluster may
+// have reused their ids since.
 func setAsideVolumes(volumes *volume.Store, made []uint64) error {
 	for _, state := range volumes.States() {
 		if !slices.Contains(made, uint64(state.ID)) {

@@ -30,7 +30,7 @@ func (s *sources) intactLogs() (found []intact) {
 // refuseIntact returns an error if a log is intact, because another command would lose less.
 func (s *sources) refuseIntact(worker bool) error {
 	logs := s.intactLogs()
-	var left []intact // those that have not met a higher generation
+	var left []intact // logs whose node has not seen a higher generation
 	for _, d := range logs {
 		if d.node.SupersededBy == 0 {
 			left = append(left, d)

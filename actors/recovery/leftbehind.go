@@ -15,16 +15,16 @@ import (
 	"tiercel/store/wal"
 )
 
-// Left is the content that only the members have which a take-over leaves behind, according to the catalog that is
-// taken over and the copies on this node.
+// Left counts the content that exists only on the members that a takeover leaves behind. It is computed from this
+// node's catalog and copies.
 type Left struct {
 	Volumes int    `json:"volumes"`
 	Bytes   uint64 `json:"bytes_in_use"`
 	Files   int64  `json:"files"` // files of tenants that would be lost in part or completely
 }
 
-// LeftBehind returns what a take-over on a stopped node leaves behind with the members gone. Members are given by Raft
-// id; self is this node's. It reads the log to its end and changes nothing.
+// LeftBehind returns the content that a takeover on this stopped node would lose with the members in gone. self and
+// gone are Raft ids. It reads the log to its end and changes nothing.
 func LeftBehind(op string, fs vfs.FS, self uint64, gone []uint64) (*Left, error) {
 	b, err := newestState(op, fs)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 const op = "recover"
 
-// Dir is a file system with a name for people.
+// Dir is a file system with a display name.
 type Dir struct {
 	Name string
 	FS   vfs.FS

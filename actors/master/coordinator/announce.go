@@ -41,7 +41,7 @@ func (c *Coordinator) judgeReady(ctx *runtime.Context) {
 }
 
 // announcement returns the announcement of this master for a node that knows all changes of the roster up to the log
-// index after. It has the later changes, or none if there are more than limit.
+// index after. It includes the later changes, or none if there are more than limit.
 func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int) *messages.MasterReady {
 	m := &messages.MasterReady{
 		Node: string(ctx.Runtime().Node()), EpochGeneration: c.Cluster.GetGeneration(), EpochTerm: c.cfg.Term,
@@ -56,7 +56,7 @@ func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int
 	return m
 }
 
-// silentFor is how long the report of a disk, which is due every second, may be missing.
+// silentFor is how long a worker may miss its capacity reports, which are due every second, before it counts as silent.
 const silentFor = 5 * time.Second
 
 // silent returns how many workers have not reported their disk for silentFor, and the names of the first ones. It shows

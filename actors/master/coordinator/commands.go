@@ -71,9 +71,9 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	}
 }
 
-// beforeStart reports whether a command would change a file although the log does not have the start of
-// this master yet. A gateway may send one when the same node is elected again. The start tells later
-// which files two logs have in common (cluster/catalog CommonBelow), so it comes first.
+// beforeStart reports whether a command would change a file although the log does not have the start of this master
+// yet. A gateway may send one when the same node is elected again. MasterStarted must come first, because
+// catalog.CommonBelow uses it to find the files that two logs share.
 func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile, *messages.Command_MoveFile,
@@ -83,7 +83,7 @@ func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	return false
 }
 
-// arrived subtracts the content of a command from what is outstanding on its volumes.
+// arrived subtracts the content of a command from the outstanding bytes of its volumes.
 func (c *Coordinator) arrived(cmd *messages.Command) {
 	extents := slices.Concat(cmd.GetPutFile().GetExtents(), cmd.GetStageExtents().GetExtents())
 	for _, m := range cmd.GetMoveExtents().GetMoves() {
@@ -183,9 +183,8 @@ func admitted(ctx *runtime.Context, m *messages.Commit) []*messages.Command {
 	return kept
 }
 
-// refuseAsked returns why a command is not logged for its sender; empty: it is logged. Commands of the master are taken
-// from its actors only, which are on this node. Another node cannot forge such a sender
-// (actors/runtime/live/inbound.go).
+// refuseAsked returns why the sender may not log this command, or "" if it may. Commands of the master are taken from
+// its actors only, which are on this node. Another node cannot forge such a sender (actors/runtime/live/inbound.go).
 func refuseAsked(ctx *runtime.Context, cmd *messages.Command) string {
 	if cmd.GetKind() != nil && ctx.Sender().GetAddress() == ctx.Runtime().Address() {
 		return ""

@@ -36,7 +36,7 @@ type Config struct {
 	HashEvery      uint64        // entries between two logged state hashes, at least
 	ReconcileTick  time.Duration // the longest time between two rounds of package volumes
 	MasterInterval time.Duration // between two announcements of this master
-	Archives       bool          // the catalog is archived: a volume is dropped only when the journal has the reason
+	Archives       bool          // if set, a volume is dropped only after its deletes are archived
 }
 
 // Coordinator is the actor.
@@ -151,7 +151,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 
 func (c *Coordinator) onStarted(ctx *runtime.Context) {
 	c.since = ctx.Now()
-	c.next = ctx.Rand() >> 16 << 16 // a restarted coordinator must not take an old outcome for its own
+	c.next = ctx.Rand() >> 16 << 16 // random, so that outcomes from before a restart do not match
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})
 	ctx.After(c.cfg.MasterInterval, announceDue{})
 	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.StandbyMatch{})

@@ -11,7 +11,7 @@ import (
 // monotonic clock, so the date plays no part.
 type expiry struct {
 	pause   time.Duration // between two commands, as the catalog wants it; 0: it needs none
-	counted time.Time     // the log was given the time up to here; zero: the timer does not run
+	counted time.Time     // time up to here was logged; zero if the timer is off
 	busy    bool          // the last command removed something, so more may be due
 }
 

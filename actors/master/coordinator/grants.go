@@ -52,7 +52,7 @@ func (c *Coordinator) grant(ctx *runtime.Context, session uint64, item *messages
 	return g
 }
 
-// SetUsable replaces the list of volumes that take writes. It keeps what is outstanding on each.
+// SetUsable replaces the list of volumes that take writes. It keeps the outstanding bytes of each.
 func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]string) {
 	c.short = short
 	load := make(map[uint64]int64)
@@ -84,5 +84,5 @@ func (c *Coordinator) Withdraw(volume uint64) {
 	}
 }
 
-// RoundEnded is called at the end of a round, after which this master may be able to serve, or no longer.
+// RoundEnded rechecks after each round whether this master can serve.
 func (c *Coordinator) RoundEnded(ctx *runtime.Context) { c.judgeReady(ctx) }

@@ -8,7 +8,7 @@ import (
 	"tiercel/actors/runtime"
 )
 
-// onHousekeeping does what is due regularly: it drops proposals whose outcome never came, and starts a round of package
+// onHousekeeping runs the periodic work: it drops proposals whose outcome never came, and starts a round of package
 // volumes.
 func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})

@@ -22,7 +22,7 @@ type quotas struct {
 	limited map[string]bool // tenants with a limit; nil: the catalog has not answered yet
 	ledger  *quota.Ledger
 	waiting []waitingWrite
-	lookup  uint64         // number of the question to the catalog; 0: none is under way
+	lookup  uint64         // number of the lookup in the catalog; 0: none is under way
 	judged  []waitingWrite // the writes that it is about
 	since   time.Time      // when it was sent
 }
@@ -47,7 +47,7 @@ type effect struct {
 const (
 	// maxWaitingWrites bounds the writes that wait for the catalog.
 	maxWaitingWrites = 1 << 15
-	// maxQuotaQuestions bounds the writes of one question to the catalog.
+	// maxQuotaQuestions bounds the writes of one lookup in the catalog.
 	maxQuotaQuestions = 1024
 	// standPatience bounds the wait for the catalog's answer, which is lost if an actor restarts.
 	standPatience = 2 * time.Second
@@ -126,7 +126,7 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 	c.askQuota(ctx)
 }
 
-// askQuota asks the catalog about the waiting writes. One question is under way at a time; writes that arrive meanwhile
+// askQuota asks the catalog about the waiting writes. One lookup is under way at a time; writes that arrive meanwhile
 // are in the next one.
 func (c *Coordinator) askQuota(ctx *runtime.Context) {
 	q := &c.quotas
@@ -186,7 +186,7 @@ func (c *Coordinator) learn(r *messages.QuotaStandReply) {
 	}
 }
 
-// judgeWrites reserves for each write, and grants a volume to those that fit.
+// judgeWrites reserves quota for each write, and grants a volume to the writes that fit.
 func (c *Coordinator) judgeWrites(ctx *runtime.Context, judged []waitingWrite, r *messages.QuotaStandReply) {
 	var replies []*messages.BeginReply
 	var last *messages.BeginReply
@@ -251,14 +251,14 @@ func (c *Coordinator) learnLimits(ctx *runtime.Context) {
 	}
 }
 
-// tendQuotas ends the reservations of gateways and uploads that are gone, and repeats a question that was not answered.
+// tendQuotas ends the reservations of gateways and uploads that are gone, and repeats a lookup that was not answered.
 func (c *Coordinator) tendQuotas(ctx *runtime.Context) {
 	q := &c.quotas
 	if n := q.ledger.Expire(ctx.Now()); n > 0 {
 		ctx.Log().Warn("reservations were not renewed and have expired", "writes", n)
 	}
 	if q.lookup != 0 && ctx.Now().Sub(q.since) >= standPatience {
-		q.lookup, q.judged = 0, nil // the gateways repeat what they began
+		q.lookup, q.judged = 0, nil // the gateways retry their Begin
 	}
 	c.askQuota(ctx)
 	stand := &messages.QuotaStand{Sessions: q.ledger.Sessions(), Uploads: q.ledger.Uploads()}

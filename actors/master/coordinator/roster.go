@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// announcedTimes is how many announcements in a row have the same change, in case one is lost.
+	// announcedTimes is how many announcements in a row repeat the same change, in case one is lost.
 	announcedTimes = 3
 	// maxAnnouncedPeers bounds the changes in one announcement, which goes to every node twice a second. If there are
 	// more, nodes ask other members for them.

@@ -50,8 +50,8 @@ func (c *Coordinator) logStateHash(ctx *runtime.Context, status *messages.Cluste
 	}}, func(*runtime.Context, *messages.CommitOutcome) {})
 }
 
-// logStart logs what must be in the catalog before anything else: the defaults of a new cluster, a raised generation,
-// this worker, and the start of this master. It returns false when all of it is there.
+// logStart logs the commands that must precede all others: the defaults of a new cluster, a raised generation, this
+// worker, and the start of this master. It returns false when all of it is there.
 func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 	if !c.startProposed.IsZero() && ctx.Now().Sub(c.startProposed) < startPatience {
 		return true

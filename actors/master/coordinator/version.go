@@ -6,8 +6,8 @@ import (
 	"tiercel/messages"
 )
 
-// fit returns a command as the cluster's version knows it (upgrade.Fit), or why it is refused. While the log is empty,
-// that is the version with which the cluster begins.
+// fit adapts a command to the cluster version (upgrade.Fit), or returns why it is refused. While the log is empty, it
+// uses the version in Bootstrap.
 func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.CommandResult) {
 	version := c.Cluster.GetClusterVersion()
 	if c.Cluster == nil {

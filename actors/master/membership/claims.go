@@ -27,8 +27,8 @@ type claimDue struct {
 }
 
 const (
-	// claimPatience bounds the wait for the known process, as do two intervals of heartbeats: those of the claimant do
-	// not count meanwhile.
+	// claimPatience bounds the wait for the known process. The wait is also capped at two heartbeat intervals, because
+	// the claimant's heartbeats do not count meanwhile.
 	claimPatience = time.Second
 	maxClaimants  = 1000
 )

@@ -30,7 +30,8 @@ type Config struct {
 	HeartbeatInterval time.Duration // of workers
 	BrakeShare        float64       // the storm brake engages if this share of the workers is missing at once
 	LicenseKeys       signed.Keys   // public keys that verify licences
-	// HandOverAfter is for how many intervals another candidate must be of a better class before it gets the lead.
+	// HandOverAfter is the number of intervals for which another candidate must be of a better class before it gets the
+	// lead.
 	HandOverAfter int
 }
 
@@ -65,7 +66,7 @@ type Membership struct {
 	greets    map[string]*greeting // by node
 	claims    map[string]*claimant // by node
 	changing  time.Time            // when the newest change of voters was ordered
-	better    int                  // for how many reads of the catalog a candidate has been of a better class
+	better    int                  // consecutive catalog reads with a better candidate
 	restUntil time.Time            // no hand-over before
 	handing   *handOver            // the newest one; nil: none
 	braking   time.Time            // when a change of the storm brake was proposed, until its outcome comes
@@ -77,13 +78,13 @@ type greeting struct {
 	m  *messages.Greet
 }
 
-// waiting is a question that is answered after the next read of the catalog.
+// waiting is a ListWorkers request that is answered after the next read of the catalog.
 type waiting struct {
 	to *actor.PID
 	m  *messages.ListWorkers
 }
 
-// masterQuestion is a question about the master that waits for the same.
+// masterQuestion is a DescribeMaster request that is answered after the next read of the catalog.
 type masterQuestion struct {
 	to *actor.PID
 	m  *messages.DescribeMaster
@@ -102,7 +103,7 @@ type judgeDue struct{}
 const (
 	judgesPerInterval = 4
 	decisionPatience  = 5 * time.Second
-	maxGreets         = 1 << 14 // a node that does not fit greets again
+	maxGreets         = 1 << 14 // further nodes must greet again
 	maxQuestions      = 1000
 	// maxHints bounds the peers in the answer to a greeting, beside voters and learners.
 	maxHints = 32
@@ -172,8 +173,8 @@ func (ms *Membership) judgeEvery() time.Duration {
 	return min(ms.cfg.HeartbeatInterval/judgesPerInterval, time.Second)
 }
 
-// onJudgeDue reads the catalog and the state of the log. Heartbeats that have arrived by now are before the answers in
-// the mailbox, so they count.
+// onJudgeDue reads the catalog and the state of the log. Heartbeats that have arrived by now are ahead of the answers
+// in the mailbox, so they count.
 func (ms *Membership) onJudgeDue(ctx *runtime.Context) {
 	ctx.After(ms.judgeEvery(), judgeDue{})
 	ms.readCatalog(ctx, len(ms.lists) > 0)

@@ -11,10 +11,10 @@ import (
 	"tiercel/messages"
 )
 
-// maxRanked bounds the candidates in one answer, of which those that can be master come first.
+// maxRanked bounds the candidates in one answer. Eligible candidates come first.
 const maxRanked = 1000
 
-// onDescribeMaster keeps a question until the catalog that was read has the start of this master. An older catalog
+// onDescribeMaster queues the request until the catalog that was read has the start of this master. An older catalog
 // would describe the master before it.
 func (ms *Membership) onDescribeMaster(ctx *runtime.Context, m *messages.DescribeMaster) {
 	if len(ms.describes) >= maxQuestions {
@@ -53,7 +53,7 @@ func (ms *Membership) started() bool {
 	return ms.cluster.GetTerm() == ms.cfg.Term && ms.cluster.GetGeneration() == ms.cfg.Generation
 }
 
-// onPromote transfers the lead to a node, or answers why not. Before, it logs that the lead should stay there, so that
+// onPromote transfers the lead to a node, or answers why not. It first logs that the lead should stay there, so that
 // the next master does not give it back.
 func (ms *Membership) onPromote(ctx *runtime.Context, m *messages.PromoteWorker) {
 	if err := ms.judgePromotion(ctx, m.Node); err != nil {
@@ -159,7 +159,7 @@ func (ms *Membership) judgeHandOver(ctx *runtime.Context, now time.Time) {
 	}
 	ms.better++
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
-	// Every write waits for the disk of the master. That it is slow has been observed for a while already.
+	// Every write waits for the master's disk, so hand over at once. A disk is marked slow only after some time.
 	urgent := self.SlowDisk && !best.SlowDisk
 	if !urgent && (time.Duration(ms.better)*ms.judgeEvery() < window || now.Before(ms.restUntil)) || ms.cluster.GetTerm() != ms.cfg.Term {
 		return

@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// onListWorkers keeps a question until the catalog has been read. An answer about one worker has its volumes, too.
+// onListWorkers queues the request until the catalog has been read. An answer about one worker has its volumes, too.
 func (ms *Membership) onListWorkers(ctx *runtime.Context, m *messages.ListWorkers) {
 	if len(ms.lists) >= maxQuestions {
 		ctx.Reply(&messages.ListWorkersReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(

@@ -7,9 +7,8 @@ import (
 	"tiercel/messages"
 )
 
-// adopt makes a copy from before a recovery, or from a part of the log that is lost, a
-// member, if its volume needs it: the rows are older than the move, the repair or the reopening that
-// made it what it is. It reports whether that is so.
+// adopt reports whether a copy that the catalog has forgotten should rejoin its volume, and proposes that. After a
+// recovery or a loss of log entries, the rows may predate the move, repair or reopening that created the copy.
 func (r *Repair) adopt(ctx *runtime.Context, node string, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport) bool {
 	if !replication.Adoptable(r.cluster(), row, m, report, !catalog.Gave(r.cluster(), report.ReplicaGen)) {
 		return false

@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// grantDue is sent when the bytes that a worker asked for may flow.
+// grantDue fires when a delayed grant of bandwidth is due.
 type grantDue struct {
 	to  *actor.PID
 	m   *messages.AskBandwidth
@@ -40,7 +40,7 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 	}
 	key := askKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
 	if r.waiting[key] {
-		return // it is on its way already
+		return // a duplicate; the grant is already scheduled
 	}
 	now := ctx.Now()
 	r.budget.SetRate(now, r.cluster().GetSettings().GetBackgroundBytesPerSecond())

@@ -14,10 +14,10 @@ import (
 
 // tally is the progress of one job, newer than its row.
 type tally struct {
-	doneBytes, doneItems   uint64 // by this master and those before
+	doneBytes, doneItems   uint64 // by this and earlier masters
 	totalBytes, totalItems uint64
-	reported               time.Time // its row was updated
-	moved                  []moved   // lately, for the rate
+	reported               time.Time // when its row was last updated
+	moved                  []moved   // recent grants, for the rate
 }
 
 // moved is one grant of bandwidth.
@@ -27,15 +27,15 @@ type moved struct {
 }
 
 const (
-	// reportJobEvery bounds what progress costs the log.
+	// reportJobEvery is the minimum interval between two progress entries of a job in the log.
 	reportJobEvery = 2 * time.Second
-	// unevenEvery is after how many ticks the disks are compared again, to start a rebalance if they are uneven.
+	// unevenEvery is the number of ticks between two checks whether the disks need a rebalance.
 	unevenEvery = 10
 	// rateOver is the span over which a job's rate is measured.
 	rateOver = 10 * time.Second
 )
 
-// jobID is that of a job that has not ended; 0: there is none yet.
+// jobID returns the id of the active job with this key, or 0.
 func (r *Repair) jobID(key replication.JobKey) uint64 {
 	for _, j := range r.status.GetJobs() {
 		if keyOf(j) == key && active(j) {
@@ -88,7 +88,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 	}
 }
 
-// startRebalance begins one by itself when the disks are uneven.
+// startRebalance starts an automatic rebalance if the disks are unevenly full.
 func (r *Repair) startRebalance(ctx *runtime.Context) {
 	key := replication.JobKey{Kind: messages.JobKind_REBALANCE}
 	if r.jobID(key) != 0 || ctx.Now().Before(r.uneven) || r.denyRebalance() != nil {
@@ -122,7 +122,7 @@ func (r *Repair) createJob(ctx *runtime.Context, key replication.JobKey, cause s
 	})
 }
 
-// tallyOf continues what the row says.
+// tallyOf returns a job's tally, initialized from its row on first use.
 func (r *Repair) tallyOf(j *messages.JobRow) *tally {
 	t := r.tallies[j.Id]
 	if t == nil {
@@ -132,14 +132,13 @@ func (r *Repair) tallyOf(j *messages.JobRow) *tally {
 	return t
 }
 
-// leaves notes what a job still has to do. What it no longer has to do and has not done
-// itself (a worker came back before its copies were made anew) is no progress: it
-// counts neither as done nor in the total.
+// leaves sets a job's total to its finished plus its remaining work. Work that became unnecessary, for example because
+// a worker returned, shrinks the total and does not count as done.
 func (t *tally) leaves(bytes, items uint64) {
 	t.totalBytes, t.totalItems = t.doneBytes+bytes, t.doneItems+items
 }
 
-// nears notes what is left of a job whose work goes away only by being done.
+// nears updates the progress from the remaining work, for a job in which every decrease counts as done.
 func (t *tally) nears(bytes, items uint64) {
 	t.totalBytes, t.totalItems = max(t.totalBytes, bytes), max(t.totalItems, items)
 	t.doneBytes, t.doneItems = t.totalBytes-bytes, t.totalItems-items
@@ -159,7 +158,7 @@ func (r *Repair) count(key replication.Copy, c *copying) {
 	}
 }
 
-// reportJob writes a job's progress into its row, now and then.
+// reportJob writes a job's progress into its row, at most once per reportJobEvery.
 func (r *Repair) reportJob(ctx *runtime.Context, j *messages.JobRow, blockers []string, quarantined []*messages.JobQuarantine) {
 	t := r.tallyOf(j)
 	update := &messages.UpdateJob{
@@ -199,8 +198,8 @@ func (r *Repair) endJob(ctx *runtime.Context, j *messages.JobRow, found []string
 		})
 }
 
-// driveCompaction keeps a job for what the compactor does: it works while volumes are
-// retiring, under this job's bandwidth, and waits while it is paused.
+// driveCompaction keeps a compaction job while volumes are retiring. The compactor uses this job's bandwidth and waits
+// while it is paused.
 func (r *Repair) driveCompaction(ctx *runtime.Context) {
 	key := replication.JobKey{Kind: messages.JobKind_COMPACTION}
 	var left, volumes uint64
@@ -217,7 +216,7 @@ func (r *Repair) driveCompaction(ctx *runtime.Context) {
 		}
 	}
 	switch j := r.job(r.jobID(key)); {
-	case j == nil && left > 0: // what is empty is dropped without one
+	case j == nil && left > 0: // empty volumes are dropped without a job
 		r.createJob(ctx, key, "volumes hold much that nothing names any more, or little at all, or are damaged", left, volumes)
 	case j != nil && volumes > 0:
 		r.tallyOf(j).nears(left, volumes)
@@ -228,7 +227,7 @@ func (r *Repair) driveCompaction(ctx *runtime.Context) {
 	}
 }
 
-// rate is what a job has moved lately, in bytes per second.
+// rate returns the job's recent throughput in bytes per second.
 func (t *tally) rate(now time.Time) float64 {
 	t.moved = slices.DeleteFunc(t.moved, func(m moved) bool { return now.Sub(m.at) > rateOver })
 	var bytes uint64
@@ -238,7 +237,7 @@ func (t *tally) rate(now time.Time) float64 {
 	return float64(bytes) / rateOver.Seconds()
 }
 
-// info is a job with what only this master knows of it.
+// info returns a job's row with its current moves, rate and estimated time left.
 func (r *Repair) info(now time.Time, j *messages.JobRow) *messages.JobInfo {
 	out := &messages.JobInfo{Row: j}
 	t := r.tallies[j.Id]

@@ -105,7 +105,7 @@ func (r *Repair) draft(ctx *runtime.Context, to *actor.PID, h *messages.Header, 
 	ctx.SendBulk(to, reply)
 }
 
-// lacksWithout returns what the cluster can give now and could not give without a worker.
+// lacksWithout returns the additional shortages that draining a worker would cause.
 func (r *Repair) lacksWithout(node string) []string {
 	workers := slices.Clone(r.status.Workers)
 	if i := slices.Index(r.status.WorkerNodes, node); i >= 0 {
@@ -115,7 +115,7 @@ func (r *Repair) lacksWithout(node string) []string {
 	return shortage.New(r.lacks(), shortage.Of(r.cluster(), r.status.WorkerNodes, workers))
 }
 
-// lacks returns what the cluster cannot give now.
+// lacks returns the cluster's current shortages.
 func (r *Repair) lacks() []string {
 	return shortage.Of(r.cluster(), r.status.WorkerNodes, r.status.Workers)
 }
@@ -220,7 +220,7 @@ func (r *Repair) onDescribeReplication(ctx *runtime.Context, to *actor.PID, m *m
 	ctx.SendBulk(to, reply)
 }
 
-// debtAge is for how long a tier has lacked copies, as this master has seen it.
+// debtAge returns how long a tier has lacked copies, as this master has seen it.
 func (r *Repair) debtAge(now time.Time, tier int) float64 {
 	if r.inDebt[tier].IsZero() {
 		return 0
@@ -228,7 +228,7 @@ func (r *Repair) debtAge(now time.Time, tier int) float64 {
 	return now.Sub(r.inDebt[tier]).Seconds()
 }
 
-// noteDebt keeps since when each tier has lacked copies.
+// noteDebt records since when each tier has lacked copies.
 func (r *Repair) noteDebt(now time.Time) {
 	for i := range r.output.Tiers {
 		switch {

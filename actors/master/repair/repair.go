@@ -28,19 +28,19 @@ type Config struct {
 type Repair struct {
 	propose.Proposer
 	cfg     Config
-	lookup  uint64                       // number of the newest question to the catalog
+	lookup  uint64                       // number of the newest lookup in the catalog
 	status  *messages.ClusterStatusReply // its newest answer; nil before the first
 	rows    map[uint64]*messages.VolumeRow
 	output  replication.Output // of the newest plan
 	space   map[string]*placement.Space
-	behind  map[string]int // capacity reports that may not show yet what has changed on a node
+	behind  map[string]int // by node: how many more capacity reports may be outdated
 	latency map[string]time.Duration
 	slow    []string // nodes whose disk is much slower than the others
 
 	copies   map[replication.Copy]*copying // settles under way
 	failed   map[replication.Copy]*failure
 	sound    map[replication.Copy]sound
-	changing map[uint64]time.Time // members or damage of a volume, with the log
+	changing map[uint64]time.Time // volumes with a proposal in flight
 	creating map[replication.JobKey]time.Time
 	tallies  map[uint64]*tally // by job
 	sweeps   map[string]*sweep // by node
@@ -49,8 +49,8 @@ type Repair struct {
 	inDebt   [3]time.Time // since when each tier has lacked copies
 	lags     *messages.DescribeReplicationReply
 	unread   map[uint64][]unreadFile // by volume
-	rested   time.Time               // no plan before, while nothing is logged
-	uneven   time.Time               // when a rebalance by itself is thought of again
+	rested   time.Time               // earliest next plan while the cluster is idle
+	uneven   time.Time               // next check for an automatic rebalance
 
 	waiting map[askKey]bool        // for bandwidth
 	budget  pace.Bucket            // of all jobs together
@@ -63,8 +63,8 @@ type copying struct {
 	bytes uint64
 	from  string
 	since time.Time
-	sent  time.Time // the order, the last time
-	check bool      // VerifyCopy of one that the row has as verified
+	sent  time.Time // when the order was last sent
+	check bool      // the order is VerifyCopy, for an already verified copy
 }
 
 // failure is a copy that could not be made or read. It is not tried again before until.
@@ -75,7 +75,7 @@ type failure struct {
 	check  bool // of a copy that the row has as verified
 }
 
-// sound is a copy whose content has just been compared with what was sealed.
+// sound is a copy whose content has just been verified against its seal.
 type sound struct {
 	replicaGen uint64
 	at         time.Time
@@ -86,13 +86,13 @@ type due struct{}
 const (
 	// restTicks is how many ticks pass between two plans while nothing changes.
 	restTicks = 5
-	// soundTicks is for how many ticks a copy that was read counts as sound.
+	// soundTicks is the number of ticks for which a copy that was read counts as sound.
 	soundTicks = 5
 	// reportsBehind is how many capacity reports of a worker may have been on the way when its copies changed.
 	reportsBehind = 2
-	// orderAgain repeats an order that was not answered: it, or the answer, was lost.
+	// orderAgain is the timeout after which an unanswered order is repeated.
 	orderAgain = 10 * time.Second
-	// copiesPerWorker and copiesInAll bound what is under way at once.
+	// copiesPerWorker and copiesInAll bound the copies in progress.
 	copiesPerWorker = 2
 	copiesInAll     = 32
 	// decisionPatience is how long a command is waited for before the step is taken again.
@@ -169,8 +169,8 @@ func (r *Repair) readCatalog(ctx *runtime.Context) {
 	})
 }
 
-// onLookup plans anew. Before this master's start is in the log its catalog may lack
-// what an earlier master has logged, and a plan on that would undo it.
+// onLookup makes a new plan. It waits until this master's start is in the log: before that the catalog may lack entries
+// of an earlier master, and a plan could undo them.
 func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if m.Header.GetRequest() != r.lookup || len(m.Answers) != 1 || m.Answers[0].GetStatus() == nil {
 		return
@@ -286,7 +286,7 @@ func (r *Repair) remembered(now time.Time) []*messages.JobRow {
 		if j.State != messages.JobState_CANCELLED || !again {
 			return false
 		}
-		// One that ended in the future was dated by a wrong clock.
+		// An end time in the future comes from a wrong clock.
 		ended := now.Sub(time.UnixMilli(j.EndedUnixMs))
 		return ended > cancelledFor || ended < -cancelledFor || j.Kind == messages.JobKind_ADAPT && r.tierChanged(j.Tier) > j.EndedUnixMs
 	})

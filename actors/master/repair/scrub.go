@@ -10,8 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// driveScrubs has every worker that is here check its copies, for each scrub that was
-// asked for, until all have.
+// driveScrubs advances each active scrub job until all reachable workers have checked their copies.
 func (r *Repair) driveScrubs(ctx *runtime.Context) {
 	for _, j := range r.status.Jobs {
 		if j.Kind == messages.JobKind_SCRUB && active(j) {

@@ -13,8 +13,7 @@ import (
 	"tiercel/messages"
 )
 
-// changeCluster logs a change of the cluster row and answers with what it is then, and with
-// what the cluster can no longer give.
+// changeCluster logs a change of the cluster row, and replies with the new row and any new shortages.
 func (r *Repair) changeCluster(ctx *runtime.Context, to *actor.PID, h *messages.Header, cmd *messages.Command, then func(*runtime.Context, *messages.ChangeClusterReply)) {
 	before := r.lacks()
 	r.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
@@ -32,8 +31,7 @@ func (r *Repair) changeCluster(ctx *runtime.Context, to *actor.PID, h *messages.
 	})
 }
 
-// readsForJob is for how many reads of the catalog the answer to a changed tier waits for the job that adapts the
-// copies.
+// readsForJob is how many reads of the catalog the reply to ChangeTier waits for the job that adapts the copies.
 const readsForJob = 3
 
 // onChangeTier changes a tier and answers with the job that adapts the copies. The plan creates it with the first read
@@ -49,8 +47,8 @@ func (r *Repair) onChangeTier(ctx *runtime.Context, to *actor.PID, m *messages.C
 	})
 }
 
-// withJob sends an answer with the job of a key that is under way, or has an id above after and has ended since. It has
-// none if the plan needs none.
+// withJob sends reply with the id of the job for key: one that is active, or whose id is above after. The reply has no
+// job if the plan needs none.
 func (r *Repair) withJob(ctx *runtime.Context, to *actor.PID, key replication.JobKey, after uint64, reply *messages.ChangeClusterReply, since time.Time) {
 	for _, j := range r.status.Jobs {
 		if keyOf(j) == key && (active(j) || j.Id > after) {

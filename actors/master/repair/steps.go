@@ -13,11 +13,10 @@ import (
 )
 
 const (
-	// settlePause is the rest of a copy that could not be settled; it doubles.
+	// settlePause is the delay before a failed copy is retried. It doubles with each failure.
 	settlePause    = 10 * time.Second
 	settlePauseMax = 5 * time.Minute
-	// failureKept is how long a failure is remembered after its rest, to see whether
-	// the next try fails, too.
+	// failureKept is how long a failure is remembered after that delay, to see whether the next try fails, too.
 	failureKept = time.Minute
 )
 
@@ -39,8 +38,8 @@ func (r *Repair) act(ctx *runtime.Context, s *replication.Step) {
 	}
 }
 
-// changeMembers logs that a node is to hold a volume, or is not any more. The copy is
-// made, or deleted, only when the log has it.
+// changeMembers proposes to add or remove a member of a volume. The copy is created or deleted only after the change is
+// committed.
 func (r *Repair) changeMembers(ctx *runtime.Context, row *messages.VolumeRow, s *replication.Step, remove *messages.VolumeMember) {
 	if _, busy := r.changing[row.Id]; busy {
 		return
@@ -87,7 +86,7 @@ func (r *Repair) settle(ctx *runtime.Context, row *messages.VolumeRow, s *replic
 	if m == nil || r.copies[key] != nil {
 		return
 	}
-	job := cmp.Or(s.JobID, m.Job) // the job that made the copy has ended if the step has another one
+	job := cmp.Or(s.JobID, m.Job) // the step's job, if any, replaces the one that created the copy
 	r.copies[key] = &copying{job: job, bytes: s.Bytes, from: s.From, since: ctx.Now(), sent: ctx.Now(), check: s.Kind == replication.Check}
 	r.order(ctx, row, m, r.copies[key])
 }
@@ -108,8 +107,8 @@ func (r *Repair) order(ctx *runtime.Context, row *messages.VolumeRow, m *message
 	ctx.Request(to, order)
 }
 
-// sources returns the workers from which a copy may be fetched: those with complete copies first, never a damaged
-// one. Of a volume that was sealed without a digest any member may hold a part.
+// sources returns the workers from which a copy may be fetched: complete copies first, never a damaged one. If the
+// volume was sealed without a digest, any member may hold a part.
 func (r *Repair) sources(row *messages.VolumeRow, node string) []string {
 	var whole, others []string
 	for _, m := range row.Members {
@@ -167,7 +166,7 @@ func (r *Repair) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) 
 			delete(r.copies, key)
 		default:
 			delete(r.failed, key)
-			if c.job != 0 { // else it was written there, and has taken its space long ago
+			if c.job != 0 { // otherwise the copy was written in place, and its space is already counted
 				r.behind[m.Node] = reportsBehind
 			}
 			r.count(key, c)
@@ -240,8 +239,8 @@ func (r *Repair) missing(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 	r.markDamaged(ctx, row, member, "its file is gone")
 }
 
-// fail notes that a copy could not be made. It is tried again after a pause that doubles each time. That a worker is
-// overloaded is no failure.
+// fail notes that a copy could not be made. It is tried again after a pause that doubles each time. An overloaded
+// worker does not count as a failure.
 func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, err error) {
 	pause := settlePause
 	switch model.CodeOf(err) {
@@ -264,7 +263,7 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, err error) {
 	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Node, "error", err, "again_in", pause)
 }
 
-// onDamaged notes that a copy is not what was sealed; a plan replaces it.
+// onDamaged marks a copy of a sealed volume as damaged. The next plan replaces it.
 func (r *Repair) onDamaged(ctx *runtime.Context, m *messages.CopyDamaged) {
 	row := r.rows[m.Volume]
 	member := row.MemberOn(m.Node)
@@ -276,7 +275,7 @@ func (r *Repair) onDamaged(ctx *runtime.Context, m *messages.CopyDamaged) {
 
 func (r *Repair) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, cause string) {
 	if _, busy := r.changing[row.Id]; busy {
-		return // the worker, or the next sweep, says it again
+		return // the worker, or the next sweep, reports it again
 	}
 	r.changing[row.Id] = ctx.Now()
 	volume := row.Id
@@ -291,7 +290,7 @@ func (r *Repair) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *m
 	})
 }
 
-// clipText keeps a text within what a row takes.
+// clipText shortens a text to fit into a row.
 func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
 
 // drop orders a worker to delete a copy that no row has.

@@ -13,16 +13,16 @@ import (
 	"tiercel/messages"
 )
 
-// sweep compares all that one worker holds with what the rows say it should.
+// sweep compares all copies on one worker with the catalog.
 type sweep struct {
 	asked   time.Time
 	request uint64                            // of the page under way; 0: none
 	reports map[uint64]*messages.VolumeReport // so far
 	before  map[uint64]*messages.VolumeMember // verified members on this worker when it was asked
-	after   uint64                            // a read of the catalog with this number, or a lower one, is too old to compare with
+	after   uint64                            // compare only with a lookup whose number is higher
 	whole   bool                              // every page has come
 	next    time.Time                         // not asked before
-	judged  time.Time                         // when the sweep before this one was judged
+	judged  time.Time                         // when the previous sweep finished
 }
 
 // sweepEveryTicks is the pause between two sweeps of a worker. A sweep finds copies that are left over because a
@@ -95,10 +95,9 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	s.whole, s.after = true, r.lookup // the read of the next tick is new enough
 }
 
-// judgeSweep acts on the differences. The rows are newer than the reports: a copy
-// that they do not name was not wanted when it was reported, and a volume that they do
-// not know was dropped, unless its number was never given. A copy that this log never made
-// is not deleted: the rows may be older than it is.
+// judgeSweep acts on the differences between a worker's copies and the catalog. The rows are newer than the reports, so
+// a copy that is no member, or whose volume was dropped, can be deleted. A copy or volume that this log never created
+// may be newer than the rows, so it is adopted or set aside, never deleted.
 func (r *Repair) judgeSweep(ctx *runtime.Context, node string, s *sweep) {
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
 		report, row := s.reports[id], r.rows[id]
@@ -133,11 +132,11 @@ func (r *Repair) judgeSweep(ctx *runtime.Context, node string, s *sweep) {
 	}
 }
 
-// lostPart is why a copy is set aside that this log never made.
+// lostPart is the reason for setting aside a copy that this log never created.
 const lostPart = "it was made in a part of the log that the cluster has lost: the disks of voters had been restored from an older state"
 
-// seenElsewhere reports whether another worker has shown a whole copy of a volume to this master, before
-// a moment. Until then a copy that the rows do not know may be the only one.
+// seenElsewhere reports whether a sweep before the given time confirmed a complete copy of the volume on another
+// worker. Until then, a copy that the catalog does not know may be the only one.
 func (r *Repair) seenElsewhere(row *messages.VolumeRow, node string, before time.Time) bool {
 	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		s := r.sweeps[m.Node]
@@ -145,7 +144,7 @@ func (r *Repair) seenElsewhere(row *messages.VolumeRow, node string, before time
 	})
 }
 
-// wrongCopy says why a copy is not the verified one that the row has; empty: it is.
+// wrongCopy returns how a reported copy differs from the verified one in the row, or "" if they match.
 func wrongCopy(row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport) string {
 	switch {
 	case report.Damage != "":
@@ -158,7 +157,7 @@ func wrongCopy(row *messages.VolumeRow, m *messages.VolumeMember, report *messag
 	return ""
 }
 
-// underWay lists the copies of a job that workers are at.
+// underWay returns the copies of a job that are in progress.
 func (r *Repair) underWay(job uint64) (out []*messages.PlannedMove) {
 	for _, row := range r.status.GetVolumes() {
 		for _, m := range row.Members {

@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// unreadFile is a file of which a piece can be read from no copy.
+// unreadFile is a file with an extent that no copy can provide.
 type unreadFile struct {
 	version uint64
 	name    string
@@ -18,12 +18,12 @@ type unreadFile struct {
 }
 
 const (
-	// unreadFor is longer than the compactor rests between two passes: what it has not met
-	// again by then was deleted, or stored again.
+	// unreadFor is how long an unreadable file stays listed. It exceeds the compactor's pause between passes, so a file
+	// that is not reported again was deleted or replaced.
 	unreadFor = 3 * time.Minute
-	// maxUnread files of a volume are named.
+	// maxUnread limits how many files of one volume a job lists.
 	maxUnread = 8
-	// maxNamedBytes of a path stand in a job; the log takes no more than 1 KiB for a line.
+	// maxNamedBytes limits the length of a listed path, because a line of a job may have at most 1 KiB.
 	maxNamedBytes = 700
 )
 

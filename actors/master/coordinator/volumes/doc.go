@@ -2,8 +2,7 @@
 // that can take writes. It is a part of the coordinator, which grants them to writes.
 //
 // It works in rounds. A round reads the catalog, asks the workers for reports of their copies, lets cluster/volumes
-// compare the two, and carries out the actions that it returns. A message that was lost is made up for by the next
-// round.
+// compare the two, and carries out the actions that it returns. The next round makes up for any lost message.
 //
 // Invariants: every order to a worker carries the epoch; a volume is sealed at the end that its fenced copies report,
 // and never below what was committed.

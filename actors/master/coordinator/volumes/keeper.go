@@ -48,7 +48,7 @@ type Keeper struct {
 	again  bool            // another round is wanted after this one
 	fresh  map[uint64]bool // volumes that may have no file yet on their members
 	silent map[string]bool // workers that did not answer; rounds do not wait for them
-	// What is under way. An answer is lost if an actor restarts, so each is forgotten after actionPatience.
+	// Actions in progress. A reply is lost if an actor restarts, so each action expires after actionPatience.
 	creating map[model.Tier]map[uint64]*creation
 	steps    map[uint64]*step
 	finished map[uint64]ended // steps that ended during the round under way, by volume

@@ -38,7 +38,8 @@ const (
 	reportPatience = 300 * time.Millisecond
 	// reportLinger bounds the wait for the others once most have answered.
 	reportLinger = 100 * time.Millisecond
-	// heardTicks is for how many ticks the report of a disk proves that its worker is alive. One is due each tick.
+	// heardTicks is the number of ticks for which a capacity report proves that its worker is alive. One report is due
+	// each tick.
 	heardTicks = 2
 )
 
@@ -77,8 +78,8 @@ func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
 	return !since.IsZero() && ctx.Now().Sub(since) < actionPatience
 }
 
-// askWorkers asks for reports: all workers with an open volume, and those that have not reported their disk lately,
-// which for a new master are all.
+// askWorkers requests reports from the workers that hold an open volume or have not reported their disk lately. A new
+// master therefore asks all workers.
 func (k *Keeper) askWorkers(ctx *runtime.Context) {
 	k.round.expected, k.round.reports, k.round.heard = make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
 	ask := &messages.ReportVolumes{Header: k.header()}

@@ -243,7 +243,7 @@ func (k *Keeper) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 	k.Reconcile(ctx)
 }
 
-// end ends a step. The round under way may have its reports from before.
+// end ends a step. It records the step for the current round, whose reports may predate it.
 func (k *Keeper) end(volume uint64) {
 	step := k.steps[volume]
 	delete(k.steps, volume)
