@@ -16,14 +16,14 @@ import (
 )
 
 // master makes the tree of one epoch.
-func (t *tree) master(term uint64) runtime.Producer {
+func (t *tree) master(term uint64, election *messages.Election) runtime.Producer {
 	return func() runtime.Actor {
 		generation := t.data.Dir.Identity().Generation
 		child := func(at string, p runtime.Producer) master.Child {
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
 		return master.New([]master.Child{
-			child(coordinatorPath, t.coordinator(term)),
+			child(coordinatorPath, t.coordinator(term, election)),
 			child(membershipPath, t.membership(term)),
 			child(repairPath, func() runtime.Actor {
 				return repair.New(repair.Config{
@@ -51,10 +51,10 @@ func (t *tree) master(term uint64) runtime.Producer {
 	}
 }
 
-func (t *tree) coordinator(term uint64) runtime.Producer {
+func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Producer {
 	id, opt := t.data.Dir.Identity(), t.opt
 	cfg := coordinator.Config{
-		Generation: id.Generation, Term: term, Fork: id.Fork, Superseded: id.Superseded,
+		Generation: id.Generation, Term: term, Fork: id.Fork, Superseded: id.Superseded, Election: election,
 		Worker: &messages.WorkerRow{
 			Address: t.rt.Address(), DiskType: opt.Worker.DiskType, Dc: opt.Worker.Dc, Rack: opt.Worker.Rack, Host: opt.Worker.Host,
 			Version: opt.Worker.Version, Http: opt.Worker.Http, Incarnation: t.rt.Incarnation(), RaftId: id.RaftID, MaxClusterVersion: uint64(opt.Knows),

@@ -9,6 +9,7 @@ import (
 
 	"tiercel/actors/catalog"
 	"tiercel/actors/gateway"
+	"tiercel/actors/history"
 	"tiercel/actors/member"
 	"tiercel/actors/node"
 	"tiercel/actors/raftlog"
@@ -19,6 +20,7 @@ import (
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/settings"
 	"tiercel/cluster/upgrade"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -61,7 +63,9 @@ type Options struct {
 	// returns false, the write time of the volumes is used instead.
 	DiskBusy func() (time.Duration, bool)
 	// Notices, if not nil, returns messages about this node for operators, in addition to those from startup.
-	Notices func() []string
+	Notices func() []*messages.Warning
+	// Traffic returns the requests that the node has answered since the last call. Nil: the node keeps no history.
+	Traffic func() []*messages.RequestCounts
 	// Announced is called with whether the node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
 	// CatalogLoaded passes each loaded state machine to the simulator's checkers.
@@ -88,6 +92,7 @@ const (
 	catalogPath = nodePath + "/catalog"
 	WorkerPath  = nodePath + "/worker"
 	GatewayPath = nodePath + "/gateway"
+	HistoryPath = nodePath + "/history"
 
 	// The master's actors, each in a package of its name below actors/master. Nodes of an older program send to
 	// these paths during an upgrade, so they stay as they were first released.
@@ -108,8 +113,8 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	}
 	return rt.SpawnRoot(nodePath, func() runtime.Actor {
 		return node.New(node.Config{
-			Member: node.Child{Name: "member", Producer: t.member}, Children: t.children(),
-			Master: func(term uint64) runtime.Producer { return t.master(term) }, MemberPath: memberPath,
+			Member: node.Child{Name: "member", Producer: t.member}, Children: append(t.children(), t.history()...),
+			Master: t.master, MemberPath: memberPath,
 		})
 	})
 }
@@ -189,10 +194,21 @@ func (t *tree) children() []node.Child {
 	}
 }
 
+func (t *tree) history() []node.Child {
+	if t.opt.Traffic == nil {
+		return nil
+	}
+	cfg := history.Config{Path: HistoryPath, MemberPath: memberPath, GatewayPath: GatewayPath, Traffic: t.opt.Traffic}
+	return []node.Child{{Name: "history", Producer: func() runtime.Actor { return history.New(cfg) }}}
+}
+
+// Catalog returns the catalog actor of a node.
+func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(catalogPath) }
+
 // notices returns messages about this node for operators.
-func (t *tree) notices() (out []string) {
+func (t *tree) notices() (out []*messages.Warning) {
 	if g := t.data.GaveUp; g != nil {
-		out = append(out, g.Notice())
+		out = append(out, warning.LogGivenUp.Newf("%s", g.Notice()))
 	}
 	if t.opt.Notices != nil {
 		out = append(out, t.opt.Notices()...)

@@ -59,6 +59,9 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/cluster/placement/explain": "rwaRWA", "GET /api/v1/storage/tiers": "rwaRWA",
 	"GET /api/v1/storage/quotas": "rwaRWA",
 
+	"GET /api/v1/storage/cluster/events": "RWA", "GET /api/v1/storage/cluster/history": "RWA",
+	"GET /api/v1/storage/whoami": "rwaRWA",
+
 	"GET /api/v1/storage/cluster/status": "RWA", "GET /api/v1/storage/cluster/workers": "RWA", "GET /api/v1/storage/cluster/workers/{id}": "RWA",
 	"GET /api/v1/storage/cluster/master": "RWA", "GET /api/v1/storage/cluster/rebalance": "RWA", "GET /api/v1/storage/cluster/jobs": "RWA",
 	"GET /api/v1/storage/cluster/jobs/{id}": "RWA", "GET /api/v1/storage/cluster/replication": "RWA", "GET /api/v1/storage/cluster/config": "RWA",

@@ -10,6 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -127,7 +128,7 @@ func (c *call) learnArchive(a *api.ClusterStatus, r *messages.ClusterStatusReply
 	}
 	if told.Failure != "" {
 		a.Archive.Failure = &told.Failure
-		a.Warnings = append(a.Warnings, fmt.Sprintf(
+		warn(a, warning.ArchiveFailing.Newf(
 			"if every voter were lost now, changes of the last %.0f seconds would be found only under /lost+found: %s", a.Archive.LagSeconds, told.Failure))
 	}
 }

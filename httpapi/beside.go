@@ -68,7 +68,10 @@ func (s *Server) beside(metrics *besideMetrics, handler fasthttp.RequestHandler,
 		start := time.Now()
 		defer s.closeIfStopping(ctx)
 		defer func() { metrics[methodIndex(ctx)].observeBeside(ctx, time.Since(start)) }()
+		counter := s.traffic.ofS3(ctx)
+		defer func() { counter.answered(ctx.Response.StatusCode(), start) }()
 		if c := connOf(ctx.Conn()); c != nil {
+			c.meter.begin(counter)
 			announced := ctx.Request.Header.ContentLength() // -1: chunked
 			c.beginResponse()
 			c.beginBody()

@@ -69,6 +69,7 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 	if c.conn = connOf(ctx.Conn()); c.conn != nil {
 		c.conn.beginResponse()
 		c.conn.linger.Store(false)
+		c.conn.meter.begin(s.traffic.ofRoute(rt))
 	}
 	s.inFlight.Add(1)
 	return c
@@ -85,6 +86,7 @@ func (c *call) end() {
 		c.fail(&model.Error{Code: model.CodeInternal, Message: "internal error; the log of this node says more under the request id"})
 	}
 	if !c.withdrawn {
+		c.s.traffic.ofRoute(c.route).answered(c.ctx.Response.StatusCode(), c.start)
 		c.ctx.Response.Header.SetCanonical(headerRequestID, c.id)
 		c.leaveBody()
 		c.s.closeIfStopping(c.ctx)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
+
+	"tiercel/messages"
 )
 
 // DefaultMaxConnections is the default of Config.MaxConnections.
@@ -38,7 +40,7 @@ type Config struct {
 	// every client can cause calls. It may be nil.
 	Refused func(Action)
 	// Warnings are those of this node itself, for /cluster/status; nil: none.
-	Warnings func() []string
+	Warnings func() []*messages.Warning
 	// Links serves the links with other clusters; nil: their routes answer not_found.
 	Links Links
 	// Node answers the probes and init; nil: the probes follow Gateway.Ready, and init answers not_found.

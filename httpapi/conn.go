@@ -41,6 +41,8 @@ type conn struct {
 	linger    atomic.Bool // the client may still be sending: see Close
 	once      sync.Once
 	closeErr  error
+
+	meter meter
 }
 
 // transfer measures one direction of one request.
@@ -143,6 +145,7 @@ func (c *conn) Write(p []byte) (int, error) {
 		c.out.add(n, time.Since(start))
 		c.out.held += n
 		c.owner.sent(n)
+		c.meter.sent(n)
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || c.owner.tooSlow(c, &c.out) {
 			return written, err
 		}
@@ -166,6 +169,7 @@ func (c *conn) received(n int, err error) {
 			c.sawBytes.Store(true)
 		}
 		c.owner.received(n)
+		c.meter.received(n)
 	}
 }
 
@@ -237,6 +241,7 @@ func (c *conn) discard(longest time.Duration) {
 			heard = time.Now()
 			c.discarded.Add(int64(n))
 			c.owner.received(n)
+			c.meter.received(n)
 		}
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			return

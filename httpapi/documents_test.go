@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -132,16 +133,18 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 			Volumes: []*messages.VolumeRow{{CommittedEnd: 150, Members: make([]*messages.VolumeMember, 2)}},
 			Workers: []*messages.WorkerRow{{Address: "a:1", DiskType: "nvme"}}, WorkerNodes: []string{"n-1"}, Ready: true,
 			Capacity: []*messages.CapacityReport{{TotalBytes: 10, UsedBytes: 4, FreeBytes: 6, WritableBytes: 6, DiskType: "nvme"}},
-			State:    "healthy", Warnings: []string{"one copy only"},
+			State:    "healthy", Warnings: warning.Other.Each("one copy only"),
 		}, nil
 	}
 	assert.JSONEq(t, `{"cluster_id":"c-1","epoch":"2.7","state":"healthy",
 	 "master":{"worker_id":"n-1","address":"a:1","since":"2026-03-04T05:06:07Z"},
 	 "workers":{"total":1,"healthy":1,"degraded":0,"unreachable":0,"decommissioned":0,"draining":0},
-	 "capacity":{"total_bytes":10,"used_bytes":4,"free_bytes":6,"by_disk_type":{"nvme":{"total_bytes":10,"used_bytes":4,"free_bytes":6}}},
+	 "capacity":{"total_bytes":10,"used_bytes":4,"free_bytes":6,"forecast_full_at":null,
+	 "by_disk_type":{"nvme":{"total_bytes":10,"used_bytes":4,"free_bytes":6,"forecast_full_at":null}}},
 	 "files":{"count":3,"logical_bytes":100,"raw_bytes":300},
 	 "replication":{"debt_bytes":{"1":64,"2":0,"3":0},"oldest_debt_seconds":7.5,"pending_operations":2},
-	 "storm_brake":{"engaged":false,"reason":null,"would_move_bytes":0},"license":null,"warnings":["one copy only"],"unknown":["license"]}`, status())
+	 "storm_brake":{"engaged":false,"reason":null,"would_move_bytes":0},"license":null,"warnings":[{"code":"other","severity":"warning","text":"one copy only","command":""}],
+	 "unknown":["license"]}`, status())
 
 	w.gw.notReady = "the master is away"
 	assert.Contains(t, status(), `"replication":{"debt_bytes":{"1":0,"2":0,"3":0},"oldest_debt_seconds":null,"pending_operations":2}`, "the catalog's rows say the rest")
@@ -151,7 +154,8 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 		return nil, model.Errorf(model.CodeNoMaster, "status", "an election is under way")
 	}
 	assert.JSONEq(t, `{"state":"no_master","master":null,"workers":null,"capacity":null,"files":null,"replication":null,"storm_brake":null,"license":null,
-	 "warnings":["an election is under way"],"unknown":["master","workers","capacity","files","replication","storm_brake","license"]}`, status())
+	 "warnings":[{"code":"no_master","severity":"critical","text":"an election is under way","command":"tiercel workers"}],
+	 "unknown":["master","workers","capacity","files","replication","storm_brake","license"]}`, status())
 
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
 		return nil, model.Errorf(model.CodeInternal, "status", "broken")

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"tiercel/cluster/history"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -48,6 +49,8 @@ type fakeGateway struct {
 	tierAsked  *messages.SetTier // the newest change of a tier
 	license    *messages.LicenseInfo
 	quotas     map[string]*messages.QuotaInfo
+
+	history history.History
 }
 
 type fakeFile struct {

@@ -53,6 +53,10 @@ type Gateway interface {
 	InstallLicense(ctx context.Context, text string, ifNewer bool) (info *messages.LicenseInfo, kept bool, err error)
 	// Status returns what this node knows of the cluster.
 	Status(ctx context.Context) (*messages.ClusterStatusReply, error)
+	// Events returns a page of events; unchecked: from this node's catalog, while there is no master.
+	Events(ctx context.Context, q *messages.EventQuery) (page *messages.EventPage, unchecked bool, err error)
+	// History returns this node's copy of the cluster's history.
+	History(ctx context.Context) (*messages.HistoryPoints, error)
 	// Ready reports whether requests can be served, and if not, why.
 	Ready() (ok bool, reason string)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -16,7 +17,7 @@ func newLicense(info *messages.LicenseInfo) *api.License {
 	if info == nil {
 		return nil
 	}
-	a := &api.License{Level: info.Level, State: info.State, Workers: int64(info.Workers), Warnings: append([]string{}, info.Warnings...)}
+	a := &api.License{Level: info.Level, State: info.State, Workers: int64(info.Workers), Warnings: append([]string{}, warning.Texts(info.Warnings)...)}
 	if info.MaxWorkers > 0 {
 		a.MaxWorkers = new(int64(info.MaxWorkers))
 	}

@@ -2,9 +2,9 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -75,23 +75,28 @@ func (s *Server) warnOfLinks(a *api.ClusterStatus) []*messages.LinkStatus {
 	}
 	links := s.knownLinks()
 	for _, l := range links {
-		warn := func(format string, detail any) {
-			a.Warnings = append(a.Warnings, fmt.Sprintf(format, l.Link.Scope.Name, detail))
+		add := func(kind warning.Kind, format string, detail any) {
+			warn(a, kind.With("LINK", l.Link.Scope.Name).Newf(format, l.Link.Scope.Name, detail))
 		}
 		if l.Error != "" {
-			warn("the link %s is disconnected (%s); see 'tiercel link show %[1]s'", l.Error)
+			add(warning.LinkDisconnected,
+				"the link %s is disconnected (%s); see 'tiercel link show %[1]s'", l.Error)
 		}
 		if l.Error != "" && l.Link.Terms.GetRole().GetSwitching() {
-			warn("the link %s refuses writes below %v, because a switch cannot end; 'tiercel link promote %[1]s' ends it", l.Link.Scope.Prefixes)
+			add(warning.LinkSwitchStuck,
+				"the link %s refuses writes below %v, because a switch cannot end; 'tiercel link promote %[1]s' ends it", l.Link.Scope.Prefixes)
 		}
 		if l.Link.Terms.GetSettings().GetPaused() {
-			warn("the link %s is paused, with %d changes waiting; 'tiercel link resume %[1]s' continues it", l.Backlog.GetFiles())
+			add(warning.LinkPaused,
+				"the link %s is paused, with %d changes waiting; 'tiercel link resume %[1]s' continues it", l.Backlog.GetFiles())
 		}
 		if l.Held > 0 {
-			warn("the link %s cannot send %d of its files; run 'tiercel link files %[1]s' in both clusters", l.Held)
+			add(warning.LinkFilesHeld,
+				"the link %s cannot send %d of its files; run 'tiercel link files %[1]s' in both clusters", l.Held)
 		}
 		if l.Conflicts > 0 {
-			warn("the link %s has conflicts (%d); run 'tiercel link files %[1]s' in both clusters", l.Conflicts)
+			add(warning.LinkConflicts,
+				"the link %s has conflicts (%d); run 'tiercel link files %[1]s' in both clusters", l.Conflicts)
 		}
 		if a.State == "healthy" && (l.Error != "" || l.Held > 0) {
 			a.State = "degraded"

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -125,6 +126,7 @@ func forgetMaster(a *api.ClusterStatus) {
 	if a.State != "no_master" || a.Master == nil {
 		return
 	}
-	a.Warnings = append(a.Warnings, "the last master was "+a.Master.WorkerID+", and workers, capacity and files are as this node last knew them")
+	warn(a, warning.StatusStale.Newf(
+		"the last master was %s, and workers, capacity and files are as this node last knew them", a.Master.WorkerID))
 	a.Master = nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -21,7 +22,7 @@ func withoutMaster(t *testing.T) *world {
 			Cluster: &messages.ClusterRow{ClusterId: "c-1", Generation: 2, Term: 7, Master: "n-1"}, State: "no_master", Unchecked: true,
 			WorkerNodes: []string{"n-1", "n-2"}, Workers: []*messages.WorkerRow{{Address: "a:1"}, {Address: "a:2", State: messages.WorkerState_DEGRADED}},
 			Volumes:  []*messages.VolumeRow{{Id: 7, Tier: 1, Members: []*messages.VolumeMember{{Node: "n-2", Verified: true}}}},
-			Warnings: []string{"this node hears 1 of the 3 voters"},
+			Warnings: warning.Other.Each("this node hears 1 of the 3 voters"),
 			Jobs:     []*messages.JobRow{{Id: 4, Kind: messages.JobKind_REPAIR, State: messages.JobState_RUNNING}, {Id: 5, Kind: messages.JobKind_DRAIN, State: messages.JobState_DONE}},
 		}, nil
 	}

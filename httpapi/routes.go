@@ -52,6 +52,8 @@ func storageRoutes() []declaration {
 		{"POST", "/batch", needWrite, (*call).postBatch, (*call).expectBatch},
 		{"POST", "/batch/read", needRead, (*call).readFiles, json}, // POST for its list of paths; it changes nothing
 		{"GET", "/cluster/status", needWatch, (*call).clusterStatus, nil},
+		{"GET", "/cluster/events", needWatch, (*call).listEvents, nil},
+		{"GET", "/cluster/history", needWatch, (*call).showHistory, nil},
 		{"GET", "/cluster/workers", needWatch, (*call).listWorkers, nil},
 		{"GET", "/cluster/workers/{id}", needWatch, (*call).showWorker, nil},
 		{"DELETE", "/cluster/workers/{id}", needManage, (*call).removeWorker, nil},
@@ -87,6 +89,7 @@ func storageRoutes() []declaration {
 		{"POST", "/cluster/links/{name}/promote", needManage, onLinks(linkRequest.takeOver), nil},
 		{"GET", "/cluster/links/{name}/files", needManage, onLinks(linkRequest.files, "state", "limit", "cursor"), nil},
 		{"POST", "/cluster/link-calls", needLink, (*call).serveLinkCall, nil},
+		{"GET", "/whoami", needToken, (*call).whoami, nil},
 		{"GET", "/tiers", needToken, (*call).listTiers, nil},
 		{"PUT", "/tiers/{id}/config", needManage, (*call).changeTier, json},
 		{"GET", "/license", needWatch, (*call).showLicense, nil},

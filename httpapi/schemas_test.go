@@ -22,6 +22,8 @@ var (
 	answers = []any{
 		api.Error{}, api.ErrorBody{}, api.Receipt{}, api.Listing{}, api.Moved{}, api.Retiered{}, api.BatchAnswer{}, api.BatchItem{}, api.BatchEnded{},
 		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{}, api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
+		api.Warning{}, api.Event{}, api.EventList{}, api.Identity{},
+		api.History{}, api.HistoryPoint{}, api.Traffic{}, api.RequestRates{},
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{}, api.PlacedVolume{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
 		api.VersionListing{}, api.VersioningRules{}, api.Founding{},

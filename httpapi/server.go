@@ -48,6 +48,8 @@ type Server struct {
 	listeners []*listener
 	others    []*fasthttp.Server // of other protocols
 	stopped   bool
+
+	traffic traffic
 }
 
 // New makes a server in front of gw. It does nothing before Serve.

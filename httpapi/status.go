@@ -1,7 +1,10 @@
 package httpapi
 
 import (
+	"slices"
+
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -22,7 +25,8 @@ func (c *call) clusterStatus() error {
 		e := clientError(err)
 		switch e.Code {
 		case model.CodeNoMaster, model.CodeStaleEpoch, model.CodeUnavailable, model.CodeDeadlineExceeded:
-			a = &api.ClusterStatus{State: "no_master", Warnings: []string{e.Message}}
+			a = &api.ClusterStatus{State: "no_master"}
+			warn(a, warning.NoMaster.Newf("%s", e.Message))
 		default:
 			return err
 		}
@@ -30,18 +34,33 @@ func (c *call) clusterStatus() error {
 		a = newStatus(reply)
 		c.learnDebt(a, reply)
 		c.learnArchive(a, reply)
+		c.learnForecast(a)
 		c.s.warnOfLinks(a)
 	}
 	if more := c.s.cfg.Warnings; more != nil {
-		a.Warnings = append(a.Warnings, more()...)
+		warn(a, more()...)
 	}
 	nameUnknown(a)
 	return c.answerValue(a)
 }
 
+// warn adds the warnings that a status does not have yet, and keeps the most severe first.
+func warn(a *api.ClusterStatus, warnings ...*messages.Warning) {
+	for _, w := range warnings {
+		next := api.Warning{Code: w.Code, Severity: w.Severity, Text: w.Text, Command: w.Command}
+		if !slices.ContainsFunc(a.Warnings, func(has api.Warning) bool { return has.Text == w.Text }) {
+			a.Warnings = append(a.Warnings, next)
+		}
+	}
+	slices.SortStableFunc(a.Warnings, func(x, y api.Warning) int {
+		return warning.Rank(y.Severity) - warning.Rank(x.Severity)
+	})
+}
+
 func newStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 	cluster := r.GetCluster()
-	a := &api.ClusterStatus{ClusterID: cluster.GetClusterId(), State: r.State, Warnings: append([]string{}, r.Warnings...)}
+	a := &api.ClusterStatus{ClusterID: cluster.GetClusterId(), State: r.State, Warnings: []api.Warning{}}
+	warn(a, r.Warnings...)
 	if cluster != nil {
 		a.Epoch = model.Epoch{Generation: cluster.Generation, Term: max(cluster.Term, r.RaftTerm)}.String()
 		a.ClusterVersion = int(cluster.ClusterVersion)

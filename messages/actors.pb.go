@@ -2480,6 +2480,7 @@ type ClusterStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Header          *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	OpenVolumesOnly bool                   `protobuf:"varint,2,opt,name=open_volumes_only,json=openVolumesOnly,proto3" json:"open_volumes_only,omitempty"` // leaves the rows of sealed volumes out
+	Events          *EventQuery            `protobuf:"bytes,70,opt,name=events,proto3" json:"events,omitempty"`                                            // asks for events instead. An older master ignores it, and has none
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2528,6 +2529,13 @@ func (x *ClusterStatus) GetOpenVolumesOnly() bool {
 	return false
 }
 
+func (x *ClusterStatus) GetEvents() *EventQuery {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
 type ClusterStatusReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2544,7 +2552,8 @@ type ClusterStatusReply struct {
 	Ready         bool                   `protobuf:"varint,12,opt,name=ready,proto3" json:"ready,omitempty"`
 	Capacity      []*CapacityReport      `protobuf:"bytes,13,rep,name=capacity,proto3" json:"capacity,omitempty"`
 	State         string                 `protobuf:"bytes,14,opt,name=state,proto3" json:"state,omitempty"`
-	Warnings      []string               `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings      []*Warning             `protobuf:"bytes,71,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Events        *EventPage             `protobuf:"bytes,70,opt,name=events,proto3" json:"events,omitempty"`
 	Unchecked     bool                   `protobuf:"varint,17,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	ConfState     []byte                 `protobuf:"bytes,18,opt,name=conf_state,json=confState,proto3" json:"conf_state,omitempty"` // raftpb.ConfState at applied
 	Jobs          []*JobRow              `protobuf:"bytes,20,rep,name=jobs,proto3" json:"jobs,omitempty"`                            // that have not ended, and the newest that have
@@ -2684,9 +2693,16 @@ func (x *ClusterStatusReply) GetState() string {
 	return ""
 }
 
-func (x *ClusterStatusReply) GetWarnings() []string {
+func (x *ClusterStatusReply) GetWarnings() []*Warning {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ClusterStatusReply) GetEvents() *EventPage {
+	if x != nil {
+		return x.Events
 	}
 	return nil
 }
@@ -2740,6 +2756,103 @@ func (x *ClusterStatusReply) GetRemovedAt() uint64 {
 	return 0
 }
 
+// Edge -> the history actor of its node.
+type ReadHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadHistory) Reset() {
+	*x = ReadHistory{}
+	mi := &file_messages_actors_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadHistory) ProtoMessage() {}
+
+func (x *ReadHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadHistory.ProtoReflect.Descriptor instead.
+func (*ReadHistory) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ReadHistory) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+type ReadHistoryReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Points        *HistoryPoints         `protobuf:"bytes,2,opt,name=points,proto3" json:"points,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadHistoryReply) Reset() {
+	*x = ReadHistoryReply{}
+	mi := &file_messages_actors_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadHistoryReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadHistoryReply) ProtoMessage() {}
+
+func (x *ReadHistoryReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadHistoryReply.ProtoReflect.Descriptor instead.
+func (*ReadHistoryReply) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *ReadHistoryReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ReadHistoryReply) GetPoints() *HistoryPoints {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
 // What the files stored in a tier add up to.
 type TierUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2752,7 +2865,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2877,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2890,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{33}
+	return file_messages_actors_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -2812,7 +2925,7 @@ type Begin struct {
 
 func (x *Begin) Reset() {
 	*x = Begin{}
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2824,7 +2937,7 @@ func (x *Begin) String() string {
 func (*Begin) ProtoMessage() {}
 
 func (x *Begin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2837,7 +2950,7 @@ func (x *Begin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Begin.ProtoReflect.Descriptor instead.
 func (*Begin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{34}
+	return file_messages_actors_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Begin) GetHeader() *Header {
@@ -2881,7 +2994,7 @@ type BeginItem struct {
 
 func (x *BeginItem) Reset() {
 	*x = BeginItem{}
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2893,7 +3006,7 @@ func (x *BeginItem) String() string {
 func (*BeginItem) ProtoMessage() {}
 
 func (x *BeginItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2906,7 +3019,7 @@ func (x *BeginItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginItem.ProtoReflect.Descriptor instead.
 func (*BeginItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{35}
+	return file_messages_actors_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BeginItem) GetItem() uint64 {
@@ -3003,7 +3116,7 @@ type BeginReply struct {
 
 func (x *BeginReply) Reset() {
 	*x = BeginReply{}
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3015,7 +3128,7 @@ func (x *BeginReply) String() string {
 func (*BeginReply) ProtoMessage() {}
 
 func (x *BeginReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3028,7 +3141,7 @@ func (x *BeginReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginReply.ProtoReflect.Descriptor instead.
 func (*BeginReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{36}
+	return file_messages_actors_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BeginReply) GetHeader() *Header {
@@ -3061,7 +3174,7 @@ type BeginGrant struct {
 
 func (x *BeginGrant) Reset() {
 	*x = BeginGrant{}
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3186,7 @@ func (x *BeginGrant) String() string {
 func (*BeginGrant) ProtoMessage() {}
 
 func (x *BeginGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3199,7 @@ func (x *BeginGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginGrant.ProtoReflect.Descriptor instead.
 func (*BeginGrant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{37}
+	return file_messages_actors_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *BeginGrant) GetItem() uint64 {
@@ -3156,7 +3269,7 @@ type ReleaseQuota struct {
 
 func (x *ReleaseQuota) Reset() {
 	*x = ReleaseQuota{}
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3281,7 @@ func (x *ReleaseQuota) String() string {
 func (*ReleaseQuota) ProtoMessage() {}
 
 func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3294,7 @@ func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseQuota.ProtoReflect.Descriptor instead.
 func (*ReleaseQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{38}
+	return file_messages_actors_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseQuota) GetSession() uint64 {
@@ -3208,7 +3321,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3333,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3346,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{39}
+	return file_messages_actors_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Commit) GetHeader() *Header {
@@ -3260,7 +3373,7 @@ type CommitReply struct {
 
 func (x *CommitReply) Reset() {
 	*x = CommitReply{}
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3385,7 @@ func (x *CommitReply) String() string {
 func (*CommitReply) ProtoMessage() {}
 
 func (x *CommitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3398,7 @@ func (x *CommitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitReply.ProtoReflect.Descriptor instead.
 func (*CommitReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{40}
+	return file_messages_actors_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CommitReply) GetHeader() *Header {
@@ -3314,7 +3427,7 @@ type CommitOutcome struct {
 
 func (x *CommitOutcome) Reset() {
 	*x = CommitOutcome{}
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3439,7 @@ func (x *CommitOutcome) String() string {
 func (*CommitOutcome) ProtoMessage() {}
 
 func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3452,7 @@ func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOutcome.ProtoReflect.Descriptor instead.
 func (*CommitOutcome) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{41}
+	return file_messages_actors_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CommitOutcome) GetProposal() uint64 {
@@ -3395,7 +3508,7 @@ type MasterReady struct {
 
 func (x *MasterReady) Reset() {
 	*x = MasterReady{}
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3407,7 +3520,7 @@ func (x *MasterReady) String() string {
 func (*MasterReady) ProtoMessage() {}
 
 func (x *MasterReady) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3420,7 +3533,7 @@ func (x *MasterReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterReady.ProtoReflect.Descriptor instead.
 func (*MasterReady) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{42}
+	return file_messages_actors_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MasterReady) GetNode() string {
@@ -3534,7 +3647,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3546,7 +3659,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3559,7 +3672,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{43}
+	return file_messages_actors_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Peer) GetNode() string {
@@ -3609,7 +3722,7 @@ type AppendRecords struct {
 
 func (x *AppendRecords) Reset() {
 	*x = AppendRecords{}
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3734,7 @@ func (x *AppendRecords) String() string {
 func (*AppendRecords) ProtoMessage() {}
 
 func (x *AppendRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3747,7 @@ func (x *AppendRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecords.ProtoReflect.Descriptor instead.
 func (*AppendRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{44}
+	return file_messages_actors_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AppendRecords) GetHeader() *Header {
@@ -3681,7 +3794,7 @@ type AppendItem struct {
 
 func (x *AppendItem) Reset() {
 	*x = AppendItem{}
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3693,7 +3806,7 @@ func (x *AppendItem) String() string {
 func (*AppendItem) ProtoMessage() {}
 
 func (x *AppendItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3706,7 +3819,7 @@ func (x *AppendItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendItem.ProtoReflect.Descriptor instead.
 func (*AppendItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{45}
+	return file_messages_actors_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AppendItem) GetItem() uint64 {
@@ -3776,7 +3889,7 @@ type AppendRecordsReply struct {
 
 func (x *AppendRecordsReply) Reset() {
 	*x = AppendRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3788,7 +3901,7 @@ func (x *AppendRecordsReply) String() string {
 func (*AppendRecordsReply) ProtoMessage() {}
 
 func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3801,7 +3914,7 @@ func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecordsReply.ProtoReflect.Descriptor instead.
 func (*AppendRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{46}
+	return file_messages_actors_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AppendRecordsReply) GetHeader() *Header {
@@ -3839,7 +3952,7 @@ type AppendedItem struct {
 
 func (x *AppendedItem) Reset() {
 	*x = AppendedItem{}
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +3964,7 @@ func (x *AppendedItem) String() string {
 func (*AppendedItem) ProtoMessage() {}
 
 func (x *AppendedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +3977,7 @@ func (x *AppendedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendedItem.ProtoReflect.Descriptor instead.
 func (*AppendedItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{47}
+	return file_messages_actors_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AppendedItem) GetItem() uint64 {
@@ -3926,7 +4039,7 @@ type ReplicateRecords struct {
 
 func (x *ReplicateRecords) Reset() {
 	*x = ReplicateRecords{}
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3938,7 +4051,7 @@ func (x *ReplicateRecords) String() string {
 func (*ReplicateRecords) ProtoMessage() {}
 
 func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3951,7 +4064,7 @@ func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecords.ProtoReflect.Descriptor instead.
 func (*ReplicateRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{48}
+	return file_messages_actors_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReplicateRecords) GetHeader() *Header {
@@ -4011,7 +4124,7 @@ type ReplicateRecordsReply struct {
 
 func (x *ReplicateRecordsReply) Reset() {
 	*x = ReplicateRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4023,7 +4136,7 @@ func (x *ReplicateRecordsReply) String() string {
 func (*ReplicateRecordsReply) ProtoMessage() {}
 
 func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4036,7 +4149,7 @@ func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecordsReply.ProtoReflect.Descriptor instead.
 func (*ReplicateRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{49}
+	return file_messages_actors_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReplicateRecordsReply) GetHeader() *Header {
@@ -4099,7 +4212,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4224,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4237,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{50}
+	return file_messages_actors_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReportVolumes) GetHeader() *Header {
@@ -4163,7 +4276,7 @@ type ReportVolumesReply struct {
 
 func (x *ReportVolumesReply) Reset() {
 	*x = ReportVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4288,7 @@ func (x *ReportVolumesReply) String() string {
 func (*ReportVolumesReply) ProtoMessage() {}
 
 func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4301,7 @@ func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumesReply.ProtoReflect.Descriptor instead.
 func (*ReportVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{51}
+	return file_messages_actors_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReportVolumesReply) GetHeader() *Header {
@@ -4262,7 +4375,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4274,7 +4387,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4287,7 +4400,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{52}
+	return file_messages_actors_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *VolumeReport) GetVolume() uint64 {
@@ -4400,7 +4513,7 @@ type FollowerLag struct {
 
 func (x *FollowerLag) Reset() {
 	*x = FollowerLag{}
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4525,7 @@ func (x *FollowerLag) String() string {
 func (*FollowerLag) ProtoMessage() {}
 
 func (x *FollowerLag) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4538,7 @@ func (x *FollowerLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerLag.ProtoReflect.Descriptor instead.
 func (*FollowerLag) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{53}
+	return file_messages_actors_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FollowerLag) GetNode() string {
@@ -4477,19 +4590,20 @@ type CapacityReport struct {
 	FailingDisks   []string `protobuf:"bytes,14,rep,name=failing_disks,json=failingDisks,proto3" json:"failing_disks,omitempty"`    // of a sum over workers: whose disk takes nothing new, and why; 16 at most
 	// The file system under the data directory: workers that name the same one share its space.
 	// Empty: not known. Its sizes are without the worker's own limit (--capacity).
-	FileSystem              string   `protobuf:"bytes,16,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`
-	FileSystemTotalBytes    uint64   `protobuf:"varint,17,opt,name=file_system_total_bytes,json=fileSystemTotalBytes,proto3" json:"file_system_total_bytes,omitempty"`
-	FileSystemWritableBytes uint64   `protobuf:"varint,18,opt,name=file_system_writable_bytes,json=fileSystemWritableBytes,proto3" json:"file_system_writable_bytes,omitempty"`
-	Notices                 []string `protobuf:"bytes,40,rep,name=notices,proto3" json:"notices,omitempty"`                          // what operators should know about this node, or about the nodes of a sum; 16 at most
-	SyncMicros              uint64   `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"` // that the disk takes to make a small write durable; 0: not known
-	SlowDisks               []string `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`     // of a sum over workers: whose disk is much slower than the others, and how slow; 16 at most
+	FileSystem              string     `protobuf:"bytes,16,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`
+	FileSystemTotalBytes    uint64     `protobuf:"varint,17,opt,name=file_system_total_bytes,json=fileSystemTotalBytes,proto3" json:"file_system_total_bytes,omitempty"`
+	FileSystemWritableBytes uint64     `protobuf:"varint,18,opt,name=file_system_writable_bytes,json=fileSystemWritableBytes,proto3" json:"file_system_writable_bytes,omitempty"`
+	Notices                 []string   `protobuf:"bytes,40,rep,name=notices,proto3" json:"notices,omitempty"`                          // the texts of warnings, for programs before cluster version 4
+	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                        // what operators should know about this node, or about the nodes of a sum; 16 at most
+	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"` // that the disk takes to make a small write durable; 0: not known
+	SlowDisks               []string   `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`     // of a sum over workers: whose disk is much slower than the others, and how slow; 16 at most
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
 }
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4501,7 +4615,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4514,7 +4628,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{54}
+	return file_messages_actors_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CapacityReport) GetNode() string {
@@ -4650,6 +4764,13 @@ func (x *CapacityReport) GetNotices() []string {
 	return nil
 }
 
+func (x *CapacityReport) GetWarnings() []*Warning {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 func (x *CapacityReport) GetSyncMicros() uint64 {
 	if x != nil {
 		return x.SyncMicros
@@ -4674,7 +4795,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4807,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4699,7 +4820,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+	return file_messages_actors_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -4719,7 +4840,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4731,7 +4852,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4744,7 +4865,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{56}
+	return file_messages_actors_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -4772,7 +4893,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4784,7 +4905,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4797,7 +4918,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{57}
+	return file_messages_actors_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -4862,7 +4983,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +4995,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +5008,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{58}
+	return file_messages_actors_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -4938,7 +5059,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4950,7 +5071,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4963,7 +5084,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{59}
+	return file_messages_actors_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -5003,7 +5124,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5015,7 +5136,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5028,7 +5149,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{60}
+	return file_messages_actors_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -5112,7 +5233,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5124,7 +5245,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5137,7 +5258,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{61}
+	return file_messages_actors_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -5234,7 +5355,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5246,7 +5367,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5259,7 +5380,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{62}
+	return file_messages_actors_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -5339,7 +5460,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5351,7 +5472,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5364,7 +5485,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{63}
+	return file_messages_actors_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -5416,7 +5537,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5549,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5562,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{64}
+	return file_messages_actors_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -5500,7 +5621,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5512,7 +5633,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5525,7 +5646,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{65}
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -5569,7 +5690,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5581,7 +5702,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5594,7 +5715,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{66}
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -5647,7 +5768,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5659,7 +5780,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5672,7 +5793,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -5723,7 +5844,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5735,7 +5856,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5748,7 +5869,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -5800,7 +5921,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +5933,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +5946,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -5876,7 +5997,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5888,7 +6009,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5901,7 +6022,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -5943,7 +6064,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6076,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6089,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -6000,7 +6121,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6012,7 +6133,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6025,7 +6146,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -6076,7 +6197,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6088,7 +6209,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6101,7 +6222,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -6153,7 +6274,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6165,7 +6286,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6178,7 +6299,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -6226,7 +6347,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6359,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6372,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -6327,7 +6448,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6339,7 +6460,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6352,7 +6473,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -6377,7 +6498,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6389,7 +6510,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6402,7 +6523,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -6452,7 +6573,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6464,7 +6585,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6477,7 +6598,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -6524,7 +6645,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6536,7 +6657,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6549,7 +6670,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -6621,7 +6742,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6633,7 +6754,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6646,7 +6767,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -6749,7 +6870,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6761,7 +6882,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6774,7 +6895,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -6892,7 +7013,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +7025,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +7038,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -6939,7 +7060,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6951,7 +7072,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6964,7 +7085,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -7006,7 +7127,7 @@ type AskFounding struct {
 
 func (x *AskFounding) Reset() {
 	*x = AskFounding{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7139,7 @@ func (x *AskFounding) String() string {
 func (*AskFounding) ProtoMessage() {}
 
 func (x *AskFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7152,7 @@ func (x *AskFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
 func (*AskFounding) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AskFounding) GetHeader() *Header {
@@ -7063,7 +7184,7 @@ type AskFoundingReply struct {
 
 func (x *AskFoundingReply) Reset() {
 	*x = AskFoundingReply{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7075,7 +7196,7 @@ func (x *AskFoundingReply) String() string {
 func (*AskFoundingReply) ProtoMessage() {}
 
 func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7088,7 +7209,7 @@ func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
 func (*AskFoundingReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AskFoundingReply) GetHeader() *Header {
@@ -7151,7 +7272,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7163,7 +7284,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7176,7 +7297,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -7195,7 +7316,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7207,7 +7328,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7220,7 +7341,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 type Heartbeat struct {
@@ -7243,7 +7364,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7255,7 +7376,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7268,7 +7389,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -7367,7 +7488,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7500,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7392,7 +7513,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -7426,7 +7547,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7438,7 +7559,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7451,7 +7572,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -7486,7 +7607,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7498,7 +7619,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7511,7 +7632,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -7599,7 +7720,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7611,7 +7732,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7624,7 +7745,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Candidate) GetNode() string {
@@ -7681,7 +7802,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7693,7 +7814,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +7827,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -7740,7 +7861,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7752,7 +7873,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7765,7 +7886,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -7786,7 +7907,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7798,7 +7919,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7811,7 +7932,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -7840,7 +7961,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7852,7 +7973,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7865,7 +7986,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -7917,7 +8038,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8050,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8063,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -8045,7 +8166,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8057,7 +8178,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8070,7 +8191,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -8097,7 +8218,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8109,7 +8230,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8122,7 +8243,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -8198,7 +8319,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8210,7 +8331,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8223,7 +8344,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -8254,7 +8375,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8266,7 +8387,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8279,7 +8400,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -8335,7 +8456,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8347,7 +8468,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8360,7 +8481,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -8394,7 +8515,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8406,7 +8527,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8419,7 +8540,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -8445,7 +8566,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8457,7 +8578,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8470,7 +8591,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -8490,7 +8611,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8502,7 +8623,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8515,7 +8636,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -8544,7 +8665,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8556,7 +8677,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8569,7 +8690,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -8610,7 +8731,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8622,7 +8743,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8635,7 +8756,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -8714,7 +8835,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8726,7 +8847,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8739,7 +8860,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -8790,7 +8911,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8802,7 +8923,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8815,7 +8936,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -8857,7 +8978,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8869,7 +8990,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8882,7 +9003,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -8910,7 +9031,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8922,7 +9043,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8935,7 +9056,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -8970,7 +9091,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8982,7 +9103,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8995,7 +9116,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -9031,7 +9152,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9043,7 +9164,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9056,7 +9177,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -9098,7 +9219,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9110,7 +9231,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9123,7 +9244,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -9156,7 +9277,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9168,7 +9289,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9181,7 +9302,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -9203,7 +9324,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9215,7 +9336,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9228,7 +9349,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -9277,7 +9398,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9289,7 +9410,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9302,7 +9423,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -9388,7 +9509,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9400,7 +9521,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9413,7 +9534,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -9464,7 +9585,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9476,7 +9597,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9489,7 +9610,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -9594,7 +9715,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9606,7 +9727,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9619,7 +9740,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -9705,7 +9826,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9717,7 +9838,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9730,7 +9851,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -9773,7 +9894,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9785,7 +9906,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9798,7 +9919,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -9842,7 +9963,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9854,7 +9975,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9867,7 +9988,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -9917,7 +10038,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9929,7 +10050,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9942,7 +10063,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -9985,7 +10106,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9997,7 +10118,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10010,7 +10131,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -10056,7 +10177,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10068,7 +10189,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10081,7 +10202,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -10145,7 +10266,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10157,7 +10278,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10170,7 +10291,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -10212,7 +10333,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10224,7 +10345,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10237,7 +10358,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -10270,7 +10391,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10282,7 +10403,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10295,7 +10416,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -10319,7 +10440,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10331,7 +10452,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10344,7 +10465,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -10403,7 +10524,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10415,7 +10536,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10428,7 +10549,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -10477,7 +10598,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10489,7 +10610,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10502,7 +10623,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -10529,7 +10650,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10541,7 +10662,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10554,7 +10675,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -10586,7 +10707,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10598,7 +10719,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10611,7 +10732,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -10661,7 +10782,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10673,7 +10794,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10686,7 +10807,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -10733,7 +10854,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10745,7 +10866,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10758,7 +10879,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -10829,7 +10950,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10841,7 +10962,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10854,7 +10975,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -10896,7 +11017,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10908,7 +11029,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10921,7 +11042,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -10959,7 +11080,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10971,7 +11092,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10984,7 +11105,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -11034,7 +11155,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11046,7 +11167,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11059,7 +11180,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -11100,7 +11221,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11112,7 +11233,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11125,7 +11246,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -11155,7 +11276,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11167,7 +11288,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11180,7 +11301,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -11220,7 +11341,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11232,7 +11353,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11245,7 +11366,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -11314,7 +11435,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11326,7 +11447,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11339,7 +11460,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -11368,7 +11489,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11380,7 +11501,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11393,7 +11514,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -11433,7 +11554,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11445,7 +11566,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11458,7 +11579,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -11480,7 +11601,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11492,7 +11613,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11505,7 +11626,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -11546,7 +11667,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11558,7 +11679,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11571,7 +11692,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -11600,7 +11721,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11612,7 +11733,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11625,7 +11746,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -11665,7 +11786,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11677,7 +11798,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11690,7 +11811,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -11711,7 +11832,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11723,7 +11844,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11736,7 +11857,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -11774,7 +11895,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11786,7 +11907,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11799,7 +11920,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -11839,7 +11960,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11851,7 +11972,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11864,7 +11985,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -11882,7 +12003,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11894,7 +12015,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11907,7 +12028,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 type SnapshotTaken struct {
@@ -11923,7 +12044,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11935,7 +12056,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11948,7 +12069,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -11994,13 +12115,14 @@ type LeadershipChanged struct {
 	Term           uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Leading        bool                   `protobuf:"varint,3,opt,name=leading,proto3" json:"leading,omitempty"`
 	OwnTermApplied bool                   `protobuf:"varint,4,opt,name=own_term_applied,json=ownTermApplied,proto3" json:"own_term_applied,omitempty"`
+	Election       *Election              `protobuf:"bytes,5,opt,name=election,proto3" json:"election,omitempty"` // the last one that this node has won
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12012,7 +12134,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12025,7 +12147,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -12056,6 +12178,13 @@ func (x *LeadershipChanged) GetOwnTermApplied() bool {
 	return false
 }
 
+func (x *LeadershipChanged) GetElection() *Election {
+	if x != nil {
+		return x.Election
+	}
+	return nil
+}
+
 // Log <-> log: what Raft says, raftpb.Message each; below every size limit.
 type RaftMessages struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -12084,7 +12213,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12096,7 +12225,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12109,7 +12238,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -12251,7 +12380,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12263,7 +12392,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12276,7 +12405,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -12320,7 +12449,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12332,7 +12461,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12345,7 +12474,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -12382,7 +12511,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12394,7 +12523,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12407,7 +12536,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -12450,7 +12579,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12462,7 +12591,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12475,7 +12604,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -12514,7 +12643,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12526,7 +12655,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12539,7 +12668,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -12605,7 +12734,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12617,7 +12746,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12630,7 +12759,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -12672,7 +12801,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12684,7 +12813,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12697,7 +12826,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -12733,7 +12862,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12745,7 +12874,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12758,7 +12887,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -12796,7 +12925,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12808,7 +12937,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12821,7 +12950,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -12869,7 +12998,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12881,7 +13010,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12894,7 +13023,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -12920,7 +13049,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12932,7 +13061,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12945,7 +13074,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -12972,7 +13101,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12984,7 +13113,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12997,7 +13126,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -13077,7 +13206,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13089,7 +13218,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13102,7 +13231,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -13157,7 +13286,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13169,7 +13298,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13182,7 +13311,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -13209,7 +13338,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13221,7 +13350,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13234,7 +13363,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -13262,7 +13391,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13274,7 +13403,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13287,7 +13416,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -13333,7 +13462,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13345,7 +13474,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13358,7 +13487,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -13548,7 +13677,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13560,7 +13689,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13573,7 +13702,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -13619,7 +13748,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13631,7 +13760,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13644,7 +13773,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -13837,7 +13966,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13849,7 +13978,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13862,7 +13991,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -13905,7 +14034,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13917,7 +14046,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13930,7 +14059,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -13976,7 +14105,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13988,7 +14117,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14001,7 +14130,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -14058,7 +14187,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14070,7 +14199,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14083,7 +14212,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -14113,7 +14242,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14125,7 +14254,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14138,7 +14267,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -14193,7 +14322,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14205,7 +14334,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14218,7 +14347,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -14270,7 +14399,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14282,7 +14411,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14295,7 +14424,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -14355,7 +14484,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14367,7 +14496,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14380,7 +14509,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -14441,14 +14570,14 @@ type LicenseInfo struct {
 	MaxWorkers    uint64                 `protobuf:"varint,4,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"` // 0: unlimited
 	Workers       uint64                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`                         // that count against it
 	Features      []*LicenseFeature      `protobuf:"bytes,6,rep,name=features,proto3" json:"features,omitempty"`
-	Warnings      []string               `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings      []*Warning             `protobuf:"bytes,70,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14460,7 +14589,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14473,7 +14602,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -14518,7 +14647,7 @@ func (x *LicenseInfo) GetFeatures() []*LicenseFeature {
 	return nil
 }
 
-func (x *LicenseInfo) GetWarnings() []string {
+func (x *LicenseInfo) GetWarnings() []*Warning {
 	if x != nil {
 		return x.Warnings
 	}
@@ -14538,7 +14667,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14550,7 +14679,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14563,7 +14692,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -14613,7 +14742,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14625,7 +14754,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14638,7 +14767,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -14673,7 +14802,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14685,7 +14814,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14698,7 +14827,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -14727,7 +14856,7 @@ var File_messages_actors_proto protoreflect.FileDescriptor
 const file_messages_actors_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/actors.proto\x12\n" +
-	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x17messages/commands.proto\"\x82\x01\n" +
+	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x17messages/commands.proto\x1a\x14messages/watch.proto\"\x82\x01\n" +
 	"\bEnvelope\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n" +
@@ -14933,10 +15062,11 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12(\n" +
 	"\x04page\x18\x03 \x01(\v2\x14.tiercel.v1.LinkPageR\x04page\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x12\n" +
-	"\x04away\x18\x05 \x03(\tR\x04away\"g\n" +
+	"\x04away\x18\x05 \x03(\tR\x04away\"\x97\x01\n" +
 	"\rClusterStatus\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
-	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\"\xd3\x06\n" +
+	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\x12.\n" +
+	"\x06events\x18F \x01(\v2\x16.tiercel.v1.EventQueryR\x06events\"\x9d\a\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -14953,8 +15083,9 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06leader\x18\v \x01(\tR\x06leader\x12\x14\n" +
 	"\x05ready\x18\f \x01(\bR\x05ready\x126\n" +
 	"\bcapacity\x18\r \x03(\v2\x1a.tiercel.v1.CapacityReportR\bcapacity\x12\x14\n" +
-	"\x05state\x18\x0e \x01(\tR\x05state\x12\x1a\n" +
-	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12\x1c\n" +
+	"\x05state\x18\x0e \x01(\tR\x05state\x12/\n" +
+	"\bwarnings\x18G \x03(\v2\x13.tiercel.v1.WarningR\bwarnings\x12-\n" +
+	"\x06events\x18F \x01(\v2\x15.tiercel.v1.EventPageR\x06events\x12\x1c\n" +
 	"\tunchecked\x18\x11 \x01(\bR\tunchecked\x12\x1d\n" +
 	"\n" +
 	"conf_state\x18\x12 \x01(\fR\tconfState\x12&\n" +
@@ -14963,7 +15094,12 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\alicense\x187 \x01(\v2\x17.tiercel.v1.LicenseInfoR\alicense\x12&\n" +
 	"\x0fexpire_after_ms\x18= \x01(\x04R\rexpireAfterMs\x12\x1d\n" +
 	"\n" +
-	"removed_at\x18< \x01(\x04R\tremovedAtJ\x04\b\x10\x10\x11J\x04\b\x13\x10\x14\"X\n" +
+	"removed_at\x18< \x01(\x04R\tremovedAtJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x13\x10\x14\"9\n" +
+	"\vReadHistory\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\"q\n" +
+	"\x10ReadHistoryReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
+	"\x06points\x18\x02 \x01(\v2\x19.tiercel.v1.HistoryPointsR\x06points\"X\n" +
 	"\aTierUse\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12#\n" +
@@ -15124,7 +15260,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
 	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\x12\x1c\n" +
-	"\twatermark\x18\x04 \x01(\x04R\twatermark\"\xe7\x06\n" +
+	"\twatermark\x18\x04 \x01(\x04R\twatermark\"\x98\a\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -15154,7 +15290,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"fileSystem\x125\n" +
 	"\x17file_system_total_bytes\x18\x11 \x01(\x04R\x14fileSystemTotalBytes\x12;\n" +
 	"\x1afile_system_writable_bytes\x18\x12 \x01(\x04R\x17fileSystemWritableBytes\x12\x18\n" +
-	"\anotices\x18( \x03(\tR\anotices\x12\x1f\n" +
+	"\anotices\x18( \x03(\tR\anotices\x12/\n" +
+	"\bwarnings\x18) \x03(\v2\x13.tiercel.v1.WarningR\bwarnings\x12\x1f\n" +
 	"\vsync_micros\x18\x13 \x01(\x04R\n" +
 	"syncMicros\x12\x1d\n" +
 	"\n" +
@@ -15814,12 +15951,13 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
 	"conf_state\x18\x05 \x01(\fR\tconfState\x12\x12\n" +
-	"\x04rows\x18\x06 \x01(\x04R\x04rows\"\x83\x01\n" +
+	"\x04rows\x18\x06 \x01(\x04R\x04rows\"\xb5\x01\n" +
 	"\x11LeadershipChanged\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
 	"\aleading\x18\x03 \x01(\bR\aleading\x12(\n" +
-	"\x10own_term_applied\x18\x04 \x01(\bR\x0eownTermApplied\"\xdb\x03\n" +
+	"\x10own_term_applied\x18\x04 \x01(\bR\x0eownTermApplied\x120\n" +
+	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionR\belection\"\xdb\x03\n" +
 	"\fRaftMessages\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1e\n" +
@@ -16018,7 +16156,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"size_bytes\x18\x04 \x01(\x04R\tsizeBytes\x12.\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x18.tiercel.v1.ContentStateR\x05state\x12\x18\n" +
 	"\avolumes\x18\x06 \x03(\x04R\avolumes\x12\x10\n" +
-	"\x03old\x18\a \x01(\bR\x03old\"\xfa\x01\n" +
+	"\x03old\x18\a \x01(\bR\x03old\"\x95\x02\n" +
 	"\vLicenseInfo\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\tR\x05level\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x120\n" +
@@ -16026,8 +16164,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\vmax_workers\x18\x04 \x01(\x04R\n" +
 	"maxWorkers\x12\x18\n" +
 	"\aworkers\x18\x05 \x01(\x04R\aworkers\x126\n" +
-	"\bfeatures\x18\x06 \x03(\v2\x1a.tiercel.v1.LicenseFeatureR\bfeatures\x12\x1a\n" +
-	"\bwarnings\x18\a \x03(\tR\bwarnings\"\x80\x01\n" +
+	"\bfeatures\x18\x06 \x03(\v2\x1a.tiercel.v1.LicenseFeatureR\bfeatures\x12/\n" +
+	"\bwarnings\x18F \x03(\v2\x13.tiercel.v1.WarningR\bwarningsJ\x04\b\a\x10\b\"\x80\x01\n" +
 	"\x0eLicenseFeature\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x18\n" +
@@ -16061,7 +16199,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 191)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 193)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -16098,501 +16236,517 @@ var file_messages_actors_proto_goTypes = []any{
 	(*ReadLinkReply)(nil),            // 32: tiercel.v1.ReadLinkReply
 	(*ClusterStatus)(nil),            // 33: tiercel.v1.ClusterStatus
 	(*ClusterStatusReply)(nil),       // 34: tiercel.v1.ClusterStatusReply
-	(*TierUse)(nil),                  // 35: tiercel.v1.TierUse
-	(*Begin)(nil),                    // 36: tiercel.v1.Begin
-	(*BeginItem)(nil),                // 37: tiercel.v1.BeginItem
-	(*BeginReply)(nil),               // 38: tiercel.v1.BeginReply
-	(*BeginGrant)(nil),               // 39: tiercel.v1.BeginGrant
-	(*ReleaseQuota)(nil),             // 40: tiercel.v1.ReleaseQuota
-	(*Commit)(nil),                   // 41: tiercel.v1.Commit
-	(*CommitReply)(nil),              // 42: tiercel.v1.CommitReply
-	(*CommitOutcome)(nil),            // 43: tiercel.v1.CommitOutcome
-	(*MasterReady)(nil),              // 44: tiercel.v1.MasterReady
-	(*Peer)(nil),                     // 45: tiercel.v1.Peer
-	(*AppendRecords)(nil),            // 46: tiercel.v1.AppendRecords
-	(*AppendItem)(nil),               // 47: tiercel.v1.AppendItem
-	(*AppendRecordsReply)(nil),       // 48: tiercel.v1.AppendRecordsReply
-	(*AppendedItem)(nil),             // 49: tiercel.v1.AppendedItem
-	(*ReplicateRecords)(nil),         // 50: tiercel.v1.ReplicateRecords
-	(*ReplicateRecordsReply)(nil),    // 51: tiercel.v1.ReplicateRecordsReply
-	(*ReportVolumes)(nil),            // 52: tiercel.v1.ReportVolumes
-	(*ReportVolumesReply)(nil),       // 53: tiercel.v1.ReportVolumesReply
-	(*VolumeReport)(nil),             // 54: tiercel.v1.VolumeReport
-	(*FollowerLag)(nil),              // 55: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),           // 56: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),                // 57: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),              // 58: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),               // 59: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),          // 60: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),              // 61: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),         // 62: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),             // 63: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),        // 64: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),               // 65: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),          // 66: tiercel.v1.ReadVolumeReply
-	(*AskBandwidth)(nil),             // 67: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 68: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 69: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 70: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 71: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 72: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 73: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 74: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 75: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 76: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 77: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 78: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 79: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 80: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 81: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 82: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 83: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 84: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 85: tiercel.v1.IAmHere
-	(*AskFounding)(nil),              // 86: tiercel.v1.AskFounding
-	(*AskFoundingReply)(nil),         // 87: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),          // 88: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 89: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 90: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 91: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 92: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 93: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 94: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 95: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 96: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 97: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 98: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 99: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 100: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 101: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 102: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 103: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 104: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 105: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 106: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 107: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 108: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 109: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 110: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 111: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 112: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 113: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 114: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 115: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 116: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 117: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 118: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 119: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 120: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 121: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 122: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 123: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 124: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 125: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 126: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 127: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 128: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 129: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 130: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 131: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 132: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 133: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 134: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 135: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 136: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 137: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 138: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 139: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 140: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 141: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 142: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 143: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 144: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 145: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 146: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 147: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 148: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 149: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 150: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 151: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 152: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 153: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 154: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 155: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 156: tiercel.v1.TakeSnapshot
-	(*SnapshotTaken)(nil),            // 157: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 158: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 159: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 160: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 161: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 162: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 163: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 164: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 165: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 166: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 167: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 168: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 169: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 170: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 171: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 172: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 173: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 174: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 175: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 176: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 177: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 178: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 179: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 180: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 181: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 182: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil),     // 183: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 184: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 185: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 186: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 187: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 188: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 189: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 190: tiercel.v1.InstallLicenseReply
-	nil,                              // 191: tiercel.v1.Error.DetailsEntry
-	nil,                              // 192: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 193: tiercel.v1.FileAttributes
-	(*CommandResult)(nil),            // 194: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 195: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 196: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 197: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 198: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 199: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 200: tiercel.v1.ChangeVersion
-	(*ChangeLink)(nil),               // 201: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 202: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 203: tiercel.v1.VersioningRow
-	(*LinkRef)(nil),                  // 204: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 205: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 206: tiercel.v1.LinkPage
-	(*ClusterRow)(nil),               // 207: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 208: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 209: tiercel.v1.WorkerRow
-	(*JobRow)(nil),                   // 210: tiercel.v1.JobRow
-	(*Command)(nil),                  // 211: tiercel.v1.Command
-	(*Settings)(nil),                 // 212: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 213: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 214: tiercel.v1.JobKind
-	(JobState)(0),                    // 215: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 216: tiercel.v1.TierRow
+	(*ReadHistory)(nil),              // 35: tiercel.v1.ReadHistory
+	(*ReadHistoryReply)(nil),         // 36: tiercel.v1.ReadHistoryReply
+	(*TierUse)(nil),                  // 37: tiercel.v1.TierUse
+	(*Begin)(nil),                    // 38: tiercel.v1.Begin
+	(*BeginItem)(nil),                // 39: tiercel.v1.BeginItem
+	(*BeginReply)(nil),               // 40: tiercel.v1.BeginReply
+	(*BeginGrant)(nil),               // 41: tiercel.v1.BeginGrant
+	(*ReleaseQuota)(nil),             // 42: tiercel.v1.ReleaseQuota
+	(*Commit)(nil),                   // 43: tiercel.v1.Commit
+	(*CommitReply)(nil),              // 44: tiercel.v1.CommitReply
+	(*CommitOutcome)(nil),            // 45: tiercel.v1.CommitOutcome
+	(*MasterReady)(nil),              // 46: tiercel.v1.MasterReady
+	(*Peer)(nil),                     // 47: tiercel.v1.Peer
+	(*AppendRecords)(nil),            // 48: tiercel.v1.AppendRecords
+	(*AppendItem)(nil),               // 49: tiercel.v1.AppendItem
+	(*AppendRecordsReply)(nil),       // 50: tiercel.v1.AppendRecordsReply
+	(*AppendedItem)(nil),             // 51: tiercel.v1.AppendedItem
+	(*ReplicateRecords)(nil),         // 52: tiercel.v1.ReplicateRecords
+	(*ReplicateRecordsReply)(nil),    // 53: tiercel.v1.ReplicateRecordsReply
+	(*ReportVolumes)(nil),            // 54: tiercel.v1.ReportVolumes
+	(*ReportVolumesReply)(nil),       // 55: tiercel.v1.ReportVolumesReply
+	(*VolumeReport)(nil),             // 56: tiercel.v1.VolumeReport
+	(*FollowerLag)(nil),              // 57: tiercel.v1.FollowerLag
+	(*CapacityReport)(nil),           // 58: tiercel.v1.CapacityReport
+	(*SlowDisks)(nil),                // 59: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),              // 60: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),               // 61: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),          // 62: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),              // 63: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),         // 64: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),             // 65: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),        // 66: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),               // 67: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),          // 68: tiercel.v1.ReadVolumeReply
+	(*AskBandwidth)(nil),             // 69: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 70: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 71: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 72: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 73: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 74: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 75: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 76: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 77: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 78: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 79: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 80: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 81: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 82: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 83: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 84: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 85: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 86: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 87: tiercel.v1.IAmHere
+	(*AskFounding)(nil),              // 88: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 89: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 90: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 91: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 92: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 93: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 94: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 95: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 96: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 97: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 98: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 99: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 100: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 101: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 102: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 103: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 104: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 105: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 106: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 107: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 108: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 109: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 110: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 111: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 112: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 113: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 114: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 115: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 116: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 117: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 118: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 119: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 120: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 121: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 122: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 123: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 124: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 125: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 126: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 127: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 128: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 129: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 130: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 131: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 132: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 133: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 134: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 135: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 136: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 137: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 138: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 139: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 140: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 141: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 142: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 143: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 144: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 145: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 146: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 147: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 148: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 149: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 150: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 151: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 152: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 153: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 154: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 155: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 156: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 157: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 158: tiercel.v1.TakeSnapshot
+	(*SnapshotTaken)(nil),            // 159: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 160: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 161: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 162: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 163: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 164: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 165: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 166: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 167: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 168: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 169: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 170: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 171: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 172: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 173: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 174: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 175: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 176: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 177: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 178: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 179: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 180: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 181: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 182: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 183: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 184: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil),     // 185: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 186: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 187: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 188: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 189: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 190: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 191: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 192: tiercel.v1.InstallLicenseReply
+	nil,                              // 193: tiercel.v1.Error.DetailsEntry
+	nil,                              // 194: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 195: tiercel.v1.FileAttributes
+	(*CommandResult)(nil),            // 196: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 197: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 198: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 199: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 200: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 201: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 202: tiercel.v1.ChangeVersion
+	(*ChangeLink)(nil),               // 203: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 204: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 205: tiercel.v1.VersioningRow
+	(*LinkRef)(nil),                  // 206: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 207: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 208: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 209: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 210: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 211: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 212: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 213: tiercel.v1.Warning
+	(*EventPage)(nil),                // 214: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 215: tiercel.v1.JobRow
+	(*HistoryPoints)(nil),            // 216: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 217: tiercel.v1.Command
+	(*Settings)(nil),                 // 218: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 219: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 220: tiercel.v1.JobKind
+	(JobState)(0),                    // 221: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 222: tiercel.v1.TierRow
+	(*Election)(nil),                 // 223: tiercel.v1.Election
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	191, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	193, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	193, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	195, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 6: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 7: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	194, // 8: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	195, // 9: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	196, // 10: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	196, // 8: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	197, // 9: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	198, // 10: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 11: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 12: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 13: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 14: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 15: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 16: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	193, // 17: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	195, // 17: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 18: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 19: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 20: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 21: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 22: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 23: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	193, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	195, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 25: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 26: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	197, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	199, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 28: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 29: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	198, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	200, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 31: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	199, // 32: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	200, // 33: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	201, // 32: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	202, // 33: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
 	4,   // 34: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	201, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	203, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 36: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 37: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	194, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	196, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 39: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 40: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 41: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	195, // 42: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	196, // 43: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	197, // 42: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	198, // 43: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 44: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 45: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 46: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	202, // 47: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	196, // 48: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	204, // 47: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	198, // 48: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 49: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 50: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
 	4,   // 51: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 52: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 53: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	203, // 54: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	195, // 55: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	205, // 54: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	197, // 55: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 56: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	204, // 57: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	205, // 58: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	206, // 57: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	207, // 58: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 59: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 60: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	206, // 61: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	196, // 62: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	208, // 61: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	198, // 62: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 63: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	4,   // 64: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	7,   // 65: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	207, // 66: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	208, // 67: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	196, // 68: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	209, // 69: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	56,  // 70: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	210, // 71: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	35,  // 72: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	187, // 73: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	4,   // 74: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
-	37,  // 75: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	4,   // 76: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	39,  // 77: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	7,   // 78: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	4,   // 79: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	211, // 80: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	4,   // 81: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	43,  // 82: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	194, // 83: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	207, // 84: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	56,  // 85: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
-	45,  // 86: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	4,   // 87: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
-	47,  // 88: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 89: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	49,  // 90: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	7,   // 91: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	202, // 92: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	4,   // 93: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
-	47,  // 94: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 95: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
-	7,   // 96: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	4,   // 97: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 98: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	54,  // 99: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	56,  // 100: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	7,   // 101: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	55,  // 102: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 103: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 104: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 105: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 106: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 107: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 108: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 109: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 110: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 111: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 112: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 113: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 114: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 115: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 116: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	7,   // 117: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 118: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 119: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 120: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 121: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 122: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 123: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 124: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 125: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	7,   // 126: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	212, // 127: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 128: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	202, // 129: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 130: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	7,   // 131: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 132: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	209, // 133: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 134: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 135: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	45,  // 136: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 137: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 138: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 139: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 140: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	213, // 141: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 142: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	56,  // 143: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	209, // 144: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	92,  // 145: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	92,  // 146: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 147: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 148: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	94,  // 149: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	45,  // 150: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	192, // 151: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	94,  // 152: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 153: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 154: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 155: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	99,  // 156: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	209, // 157: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	56,  // 158: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	196, // 159: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 160: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 161: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 162: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	94,  // 163: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 164: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 165: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 166: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 167: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 168: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 169: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 170: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 171: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 172: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 173: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 174: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 175: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	115, // 176: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	110, // 177: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 178: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 179: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 180: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	214, // 181: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 182: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 183: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	115, // 184: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	210, // 185: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	110, // 186: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 187: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	215, // 188: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 189: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 190: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 191: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	119, // 192: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	55,  // 193: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 194: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 195: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 196: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	122, // 197: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	196, // 198: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 199: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	216, // 200: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 201: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	212, // 202: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 203: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 204: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	207, // 205: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 206: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 207: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 208: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	128, // 209: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	4,   // 210: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	4,   // 211: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 212: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	128, // 213: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 214: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 215: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 216: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	133, // 217: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 218: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 219: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 220: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	137, // 221: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 222: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 223: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	139, // 224: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	140, // 225: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 226: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 227: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 228: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	143, // 229: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	208, // 230: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 231: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 232: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 233: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	133, // 234: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 235: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	211, // 236: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 237: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 238: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 239: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 240: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 241: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	151, // 242: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	43,  // 243: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	211, // 244: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 245: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	45,  // 246: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 247: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 248: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 249: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 250: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 251: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 252: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 253: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 254: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 255: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 256: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	172, // 257: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 258: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 259: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 260: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 261: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	176, // 262: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 263: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 264: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 265: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 266: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	179, // 267: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	182, // 268: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	136, // 269: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	141, // 270: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	144, // 271: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	184, // 272: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 273: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 274: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	178, // 275: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 276: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 277: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 278: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 279: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	180, // 280: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	183, // 281: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	138, // 282: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	142, // 283: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	145, // 284: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	185, // 285: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 286: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 287: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 288: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 289: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	181, // 290: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	202, // 291: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 292: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 293: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 294: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	196, // 295: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 296: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 297: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 298: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	186, // 299: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 300: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	213, // 301: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	188, // 302: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	4,   // 303: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 304: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 305: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	306, // [306:306] is the sub-list for method output_type
-	306, // [306:306] is the sub-list for method input_type
-	306, // [306:306] is the sub-list for extension type_name
-	306, // [306:306] is the sub-list for extension extendee
-	0,   // [0:306] is the sub-list for field type_name
+	209, // 64: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	4,   // 65: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	7,   // 66: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	210, // 67: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	211, // 68: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	198, // 69: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	212, // 70: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	58,  // 71: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	213, // 72: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	214, // 73: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	215, // 74: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	37,  // 75: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	189, // 76: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	4,   // 77: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
+	4,   // 78: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
+	216, // 79: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	4,   // 80: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	39,  // 81: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
+	4,   // 82: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	41,  // 83: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	7,   // 84: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	4,   // 85: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	217, // 86: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	4,   // 87: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	45,  // 88: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	196, // 89: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	210, // 90: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	58,  // 91: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	47,  // 92: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
+	4,   // 93: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	49,  // 94: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 95: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	51,  // 96: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	7,   // 97: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	204, // 98: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	4,   // 99: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
+	49,  // 100: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 101: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
+	7,   // 102: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
+	4,   // 103: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 104: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	56,  // 105: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	58,  // 106: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	7,   // 107: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	57,  // 108: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	213, // 109: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	4,   // 110: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 111: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 112: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 113: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 114: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 115: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 116: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 117: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 118: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 119: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 120: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 121: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 122: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 123: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 124: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 125: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 126: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 127: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 128: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 129: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 130: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 131: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 132: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 133: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	218, // 134: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 135: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	204, // 136: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 137: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 138: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 139: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	212, // 140: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 141: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 142: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	47,  // 143: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 144: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 145: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 146: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 147: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	219, // 148: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 149: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	58,  // 150: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	212, // 151: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	94,  // 152: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	94,  // 153: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 154: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 155: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	96,  // 156: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	47,  // 157: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	194, // 158: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	96,  // 159: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 160: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 161: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 162: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	101, // 163: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	212, // 164: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	58,  // 165: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	198, // 166: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 167: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 168: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 169: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	96,  // 170: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 171: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 172: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 173: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 174: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 175: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 176: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 177: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 178: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 179: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 180: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 181: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 182: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	117, // 183: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	112, // 184: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 185: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 186: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 187: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	220, // 188: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 189: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 190: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	117, // 191: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	215, // 192: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	112, // 193: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 194: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	221, // 195: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 196: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 197: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 198: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	121, // 199: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	57,  // 200: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 201: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 202: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 203: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	124, // 204: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	198, // 205: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 206: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	222, // 207: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 208: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	218, // 209: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 210: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 211: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	210, // 212: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 213: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 214: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 215: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	130, // 216: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	4,   // 217: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	4,   // 218: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 219: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	130, // 220: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 221: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 222: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 223: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	135, // 224: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 225: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 226: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 227: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	139, // 228: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 229: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 230: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	141, // 231: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	142, // 232: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 233: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 234: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 235: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	145, // 236: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	211, // 237: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 238: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 239: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 240: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	135, // 241: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 242: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	217, // 243: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 244: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 245: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 246: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 247: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 248: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	153, // 249: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	45,  // 250: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	217, // 251: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 252: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	223, // 253: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	47,  // 254: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 255: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 256: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 257: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 258: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 259: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 260: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 261: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 262: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 263: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 264: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	174, // 265: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 266: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 267: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 268: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 269: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	178, // 270: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 271: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 272: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 273: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 274: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	181, // 275: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	184, // 276: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	138, // 277: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	143, // 278: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	146, // 279: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	186, // 280: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 281: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 282: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	180, // 283: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 284: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 285: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 286: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 287: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	182, // 288: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	185, // 289: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	140, // 290: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	144, // 291: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	147, // 292: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	187, // 293: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 294: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 295: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 296: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 297: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	183, // 298: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	204, // 299: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 300: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 301: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 302: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	198, // 303: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 304: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 305: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 306: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	188, // 307: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 308: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	219, // 309: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	190, // 310: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	213, // 311: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 312: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 313: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 314: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	315, // [315:315] is the sub-list for method output_type
+	315, // [315:315] is the sub-list for method input_type
+	315, // [315:315] is the sub-list for extension type_name
+	315, // [315:315] is the sub-list for extension extendee
+	0,   // [0:315] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -16604,11 +16758,12 @@ func file_messages_actors_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_commands_proto_init()
+	file_messages_watch_proto_init()
 	file_messages_actors_proto_msgTypes[19].OneofWrappers = []any{
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 	}
-	file_messages_actors_proto_msgTypes[174].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[176].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -16621,7 +16776,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[176].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[178].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -16640,7 +16795,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   191,
+			NumMessages:   193,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2315,7 +2315,8 @@ type MasterStarted struct {
 	Term       uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Generation uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Random: so many numbers of volumes and replica generations are left out before this master gives any.
-	Skip          uint64 `protobuf:"varint,4,opt,name=skip,proto3" json:"skip,omitempty"`
+	Skip          uint64    `protobuf:"varint,4,opt,name=skip,proto3" json:"skip,omitempty"`
+	Election      *Election `protobuf:"bytes,5,opt,name=election,proto3" json:"election,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2376,6 +2377,13 @@ func (x *MasterStarted) GetSkip() uint64 {
 		return x.Skip
 	}
 	return 0
+}
+
+func (x *MasterStarted) GetElection() *Election {
+	if x != nil {
+		return x.Election
+	}
+	return nil
 }
 
 // A transition of a worker's health, judged by the master. Compare-and-set on
@@ -4383,7 +4391,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xbe\x18\n" +
+	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/watch.proto\"\xbe\x18\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4583,14 +4591,15 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\rrecovered_end\x18\x03 \x01(\x04R\frecoveredEnd\"S\n" +
 	"\x0eRegisterWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\"u\n" +
+	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\"\xb1\x01\n" +
 	"\rMasterStarted\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12\x1c\n" +
-	"\x04skip\x18\x04 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x04skip\"\xab\x01\n" +
+	"\x04skip\x18\x04 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x04skip\x12:\n" +
+	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionB\b\xc0\xf3\x18\x04\xc8\xf3\x18\x01R\belection\"\xab\x01\n" +
 	"\x11ChangeWorkerState\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12+\n" +
 	"\x04from\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
@@ -4845,12 +4854,13 @@ var file_messages_commands_proto_goTypes = []any{
 	(*Extent)(nil),             // 58: tiercel.v1.Extent
 	(VersioningState)(0),       // 59: tiercel.v1.VersioningState
 	(*WorkerRow)(nil),          // 60: tiercel.v1.WorkerRow
-	(WorkerState)(0),           // 61: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 62: tiercel.v1.StormBrake
-	(JobKind)(0),               // 63: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 64: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 65: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 66: tiercel.v1.LicenseRow
+	(*Election)(nil),           // 61: tiercel.v1.Election
+	(WorkerState)(0),           // 62: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 63: tiercel.v1.StormBrake
+	(JobKind)(0),               // 64: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 65: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 66: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 67: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -4916,26 +4926,27 @@ var file_messages_commands_proto_depIdxs = []int32{
 	58, // 60: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
 	19, // 61: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
 	60, // 62: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	61, // 63: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	61, // 64: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	62, // 65: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	31, // 66: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	31, // 67: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	36, // 68: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	58, // 69: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	58, // 70: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	63, // 71: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	64, // 72: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	65, // 73: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	56, // 74: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	55, // 75: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	66, // 76: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	31, // 77: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	78, // [78:78] is the sub-list for method output_type
-	78, // [78:78] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	61, // 63: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	62, // 64: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	62, // 65: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	63, // 66: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	31, // 67: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	31, // 68: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	36, // 69: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	58, // 70: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	58, // 71: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	64, // 72: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	65, // 73: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	66, // 74: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	56, // 75: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	55, // 76: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	67, // 77: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	31, // 78: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	79, // [79:79] is the sub-list for method output_type
+	79, // [79:79] is the sub-list for method input_type
+	79, // [79:79] is the sub-list for extension type_name
+	79, // [79:79] is the sub-list for extension extendee
+	0,  // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -4946,6 +4957,7 @@ func file_messages_commands_proto_init() {
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
+	file_messages_watch_proto_init()
 	file_messages_commands_proto_msgTypes[0].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_OpenSession)(nil),

@@ -248,6 +248,9 @@ func (c *Catalog) describeVolumes(m *messages.DescribeVolumes) *messages.Describ
 }
 
 func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply {
+	if m.Events != nil {
+		return &messages.ClusterStatusReply{Header: messages.ReplyHeader(m.Header), Events: c.cat.Events(m.Events)}
+	}
 	nodes, workers := c.cat.Workers()
 	volumes := c.cat.Volumes()
 	if m.OpenVolumesOnly {

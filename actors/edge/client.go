@@ -26,6 +26,8 @@ type Asker interface {
 type Config struct {
 	Asker       Asker
 	Gateway     *actor.PID
+	Catalog     *actor.PID
+	History     *actor.PID
 	Volumes     *volume.Store
 	Node        string                        // id of this node
 	Worker      func(model.NodeID) *actor.PID // the worker of a node

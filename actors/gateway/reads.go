@@ -256,7 +256,9 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	case *messages.LookupAnswer_List:
 		reply = k.List
 	case *messages.LookupAnswer_Status:
-		g.completeStatus(k.Status)
+		if k.Status.Events == nil {
+			g.completeStatus(k.Status)
+		}
 		reply = k.Status
 	case *messages.LookupAnswer_DescribeVolumes:
 		reply = k.DescribeVolumes

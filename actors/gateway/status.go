@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/replication"
 	"tiercel/cluster/shortage"
 	"tiercel/cluster/upgrade"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -18,7 +19,7 @@ import (
 func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	s.Ready = g.serving()
 	if !s.Ready && g.reason != "" {
-		s.Warnings = append(s.Warnings, g.reason)
+		s.Warnings = append(s.Warnings, warning.NoMaster.Newf("%s", g.reason))
 	}
 	if g.master == nil {
 		s.State = "no_master"
@@ -30,7 +31,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		s.State = "no_master"
 	}
 	if s.Ready && g.master.Reason != "" {
-		s.Warnings = append(s.Warnings, g.master.Reason)
+		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf("%s", g.master.Reason))
 	}
 	accepts := func(c *messages.CapacityReport) bool { return c.AcceptsWrites }
 	if len(s.Capacity) > 0 && !slices.ContainsFunc(s.Capacity, accepts) {
@@ -39,15 +40,17 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	degraded := false
 	if n := g.master.SilentWorkers; n > 0 {
 		degraded = true
-		s.Warnings = append(s.Warnings, fmt.Sprintf("nothing is heard of %s; start them, or remove from the cluster what will not come back", namedOf(g.master.Silent, int(n))))
+		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
+			"nothing is heard of %s; start them, or remove from the cluster what will not come back", namedOf(g.master.Silent, int(n))))
 	}
 	if b := s.GetCluster().GetBrake(); b.GetEngaged() {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("the storm brake holds mass repair: %s; %d bytes would be copied. It lets go when they are back; "+
-			"if they are gone for good, release it ('tiercel workers release-brake')", b.Reason, b.WouldMoveBytes))
+		s.Warnings = append(s.Warnings, warning.StormBrake.Newf(
+			"the storm brake holds mass repair: %s; %d bytes would be copied. It lets go when they are back; "+
+				"if they are gone for good, release it ('tiercel workers release-brake')", b.Reason, b.WouldMoveBytes))
 	}
 	s.Warnings = append(s.Warnings, shortage.Of(s.Cluster, s.WorkerNodes, s.Workers)...)
 	degraded = degraded || shortage.Waits(s.Cluster, s.WorkerNodes, s.Workers)
-	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(s.Cluster.GetSettings()); notice != "" {
+	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(s.Cluster.GetSettings()); notice != nil {
 		s.Warnings = append(s.Warnings, notice)
 	}
 	if out := unreadable(s); len(out) > 0 {
@@ -56,37 +59,53 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	// The warnings of the licence say what to do.
 	degraded = degraded || license.EndCostsCopies(s.GetCluster().GetLicense(), license.CountWorkers(s.Workers))
 	for _, c := range s.Capacity {
-		s.Warnings = append(s.Warnings, c.Notices...)
+		s.Warnings = append(s.Warnings, warning.In(c)...)
+		degraded = degraded || slices.ContainsFunc(c.Warnings, warning.IsCritical)
 		if len(c.FailingDisks) > 0 {
 			degraded = true
-			s.Warnings = append(s.Warnings, fmt.Sprintf(
+			s.Warnings = append(s.Warnings, warning.DiskFailing.Newf(
 				"the disk of %s takes nothing new; if it does not recover, replace it: drain and remove the worker", strings.Join(c.FailingDisks, ", ")))
 		}
 		if len(c.SlowDisks) > 0 {
 			degraded = true
-			s.Warnings = append(s.Warnings, fmt.Sprintf("the disk of %s is much slower than the others; new data goes to other workers as long as there are enough of them. "+
-				"Look for errors of the disk and for other load on it; it is used again when it is fast again. If it stays slow, replace it: 'tiercel drain WORKER', then 'tiercel workers remove WORKER'",
+			s.Warnings = append(s.Warnings, warning.DiskSlow.Newf(
+				"the disk of %s is much slower than the others; new data goes to other workers as long as there are enough of them. "+
+					"Look for errors of the disk and for other load on it; it is used again when it is fast again. If it stays slow, replace it: 'tiercel drain WORKER', then 'tiercel workers remove WORKER'",
 				strings.Join(c.SlowDisks, ", ")))
 		}
 		if len(c.FullDisks) > 0 {
-			s.Warnings = append(s.Warnings, fmt.Sprintf(
+			s.Warnings = append(s.Warnings, warning.DiskFull.Newf(
 				"the disk of %s is full up to its reserve or disk.read_only_used_share, and takes next to nothing new; reads and deletes go on: delete files, or add capacity or a worker", strings.Join(c.FullDisks, ", ")))
 		}
 		if len(c.BeyondWarning) > 0 {
-			s.Warnings = append(s.Warnings, fmt.Sprintf(
+			s.Warnings = append(s.Warnings, warning.DiskFilling.Newf(
 				"the disk of %s is used beyond disk.warn_used_share; delete files, or add capacity or a worker", strings.Join(c.BeyondWarning, ", ")))
 		}
+	}
+	if s.State == "healthy" && allFull(s) {
+		degraded = true
+		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(
+			"every disk is nearly full, and only small writes succeed; delete files, or add capacity or a worker"))
 	}
 	if degraded && s.State == "healthy" {
 		s.State = "degraded"
 	}
 }
 
+// allFull reports whether the disk of every worker is named as full.
+func allFull(s *messages.ClusterStatusReply) bool {
+	full := 0
+	for _, c := range s.Capacity {
+		full += len(c.FullDisks)
+	}
+	return full > 0 && full == license.CountWorkers(s.Workers)
+}
+
 // maxNamed limits how many volumes a warning lists.
 const maxNamed = 16
 
 // unreadable returns warnings about volumes that hold live data and are lost, stranded or damaged.
-func unreadable(s *messages.ClusterStatusReply) (out []string) {
+func unreadable(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 	states := make(map[string]messages.WorkerState, len(s.Workers))
 	for i, node := range s.WorkerNodes {
 		states[node] = s.Workers[i].State
@@ -108,15 +127,16 @@ func unreadable(s *messages.ClusterStatusReply) (out []string) {
 		}
 	}
 	for _, c := range []struct {
-		ids []string
-		say string
+		kind warning.Kind
+		ids  []string
+		say  string
 	}{
-		{lost, "part of volume %s is lost for good, with the disks that held it: 'tiercel replication files --state lost' names the files; delete them, or store them again"},
-		{stranded, "no copy of volume %s can be reached now: they are on workers that are away, and come back with them ('tiercel replication files --state stranded' names the files)"},
-		{damaged, "every copy of volume %s is damaged: the compaction job moves what can be read of it, and names the files that cannot; delete them, or store them again"},
+		{warning.ContentLost, lost, "part of volume %s is lost for good, with the disks that held it: 'tiercel replication files --state lost' names the files; delete them, or store them again"},
+		{warning.ContentStranded, stranded, "no copy of volume %s can be reached now: they are on workers that are away, and come back with them ('tiercel replication files --state stranded' names the files)"},
+		{warning.ContentDamaged, damaged, "every copy of volume %s is damaged: the compaction job moves what can be read of it, and names the files that cannot; delete them, or store them again"},
 	} {
 		if len(c.ids) > 0 {
-			out = append(out, fmt.Sprintf(c.say, namedOf(c.ids[:min(len(c.ids), maxNamed)], len(c.ids))))
+			out = append(out, c.kind.Newf(c.say, namedOf(c.ids[:min(len(c.ids), maxNamed)], len(c.ids))))
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -25,17 +26,17 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 
 	s = status(well, &messages.CapacityReport{AcceptsWrites: true, BeyondWarning: []string{"n-1", "n-2"}})
 	assert.Equal(t, "healthy", s.State)
-	assert.Equal(t, []string{"the disk of n-1, n-2 is used beyond disk.warn_used_share; delete files, or add capacity or a worker"}, s.Warnings)
+	assert.Equal(t, []string{"the disk of n-1, n-2 is used beyond disk.warn_used_share; delete files, or add capacity or a worker"}, warning.Texts(s.Warnings))
 
 	s = status(well, &messages.CapacityReport{FailingDisks: []string{"n-3 (it hangs)"}})
 	assert.Equal(t, "degraded", s.State)
-	assert.Equal(t, []string{"the disk of n-3 (it hangs) takes nothing new; if it does not recover, replace it: drain and remove the worker"}, s.Warnings)
+	assert.Equal(t, []string{"the disk of n-3 (it hangs) takes nothing new; if it does not recover, replace it: drain and remove the worker"}, warning.Texts(s.Warnings))
 
 	g := &Gateway{session: 1, master: &messages.MasterReady{Ready: true, Capacity: []*messages.CapacityReport{well}, Silent: []string{"n-4", "n-5"}, SilentWorkers: 7}}
 	s = &messages.ClusterStatusReply{Warnings: nil}
 	g.completeStatus(s)
 	assert.Equal(t, "degraded", s.State)
-	assert.Equal(t, []string{"nothing is heard of n-4, n-5 and 5 more; start them, or remove from the cluster what will not come back"}, s.Warnings)
+	assert.Equal(t, []string{"nothing is heard of n-4, n-5 and 5 more; start them, or remove from the cluster what will not come back"}, warning.Texts(s.Warnings))
 
 	member := func(node string, verified, damaged bool) *messages.VolumeMember {
 		return &messages.VolumeMember{Node: node, Verified: verified, Damaged: damaged, Job: 1}
@@ -53,20 +54,26 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 	g.completeStatus(s)
 	assert.Equal(t, "degraded", s.State)
 	require.Len(t, s.Warnings, 3)
-	assert.Contains(t, s.Warnings[0], "part of volume 13 is lost for good")
-	assert.Contains(t, s.Warnings[1], "no copy of volume 11 can be reached now")
-	assert.Contains(t, s.Warnings[2], "every copy of volume 12 is damaged")
+	assert.Contains(t, s.Warnings[0].Text, "part of volume 13 is lost for good")
+	assert.Contains(t, s.Warnings[1].Text, "no copy of volume 11 can be reached now")
+	assert.Contains(t, s.Warnings[2].Text, "every copy of volume 12 is damaged")
 
 	s = status(well, &messages.CapacityReport{FullDisks: []string{"n-6"}})
 	assert.Equal(t, "healthy", s.State, "one is full, others are not")
 	require.Len(t, s.Warnings, 1)
-	assert.Contains(t, s.Warnings[0], "the disk of n-6 is full")
+	assert.Contains(t, s.Warnings[0].Text, "the disk of n-6 is full")
+	s = &messages.ClusterStatusReply{WorkerNodes: []string{"n-6"}, Workers: []*messages.WorkerRow{{}}}
+	onlyDisk := []*messages.CapacityReport{{AcceptsWrites: true, FullDisks: []string{"n-6"}}}
+	(&Gateway{session: 1, master: &messages.MasterReady{Ready: true, Capacity: onlyDisk}}).completeStatus(s)
+	assert.Equal(t, []string{"degraded", "writes_blocked"}, []string{s.State, s.Warnings[1].Code})
+	s = status(well, &messages.CapacityReport{Warnings: warning.CertificateExpired.Each("n-7: expired")})
+	assert.Equal(t, "degraded", s.State)
 
 	s = &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true, Reason: "2 of 5 workers went missing within 5s", WouldMoveBytes: 86185185}}}
 	g = &Gateway{session: 1, master: &messages.MasterReady{Ready: true, Capacity: []*messages.CapacityReport{well}}}
 	g.completeStatus(s)
 	require.Len(t, s.Warnings, 1)
-	assert.Contains(t, s.Warnings[0], "the storm brake holds mass repair: 2 of 5 workers went missing within 5s; 86185185 bytes would be copied")
+	assert.Contains(t, s.Warnings[0].Text, "the storm brake holds mass repair: 2 of 5 workers went missing within 5s; 86185185 bytes would be copied")
 
 	assert.Equal(t, "read_only", status(&messages.CapacityReport{}, &messages.CapacityReport{}).State)
 }

@@ -19,7 +19,7 @@ type Config struct {
 	Member   Child
 	Children []Child // started in this order once the node is admitted
 	// Master makes the tree of one epoch.
-	Master     func(term uint64) runtime.Producer
+	Master     func(term uint64, election *messages.Election) runtime.Producer
 	MemberPath string
 }
 
@@ -28,9 +28,10 @@ type Node struct {
 	cfg      Config
 	admitted bool
 	master   *actor.PID
-	term     uint64 // of the running tree
-	ending   bool   // the running tree was told to stop
-	wanted   uint64 // term of the tree that should run, 0: none
+	term     uint64             // of the running tree
+	ending   bool               // the running tree was told to stop
+	wanted   uint64             // term of the tree that should run, 0: none
+	election *messages.Election // by which that term was won
 	// stopping is set while the node shuts down, so that no new master tree is started.
 	stopping bool
 }
@@ -73,7 +74,7 @@ func (n *Node) onAdmitted(ctx *runtime.Context) {
 func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged) {
 	n.wanted = 0
 	if m.Leading && m.OwnTermApplied {
-		n.wanted = m.Term
+		n.wanted, n.election = m.Term, m.Election
 	}
 	ctx.Meters().MasterTerm.Store(n.wanted)
 	if m.Leader == "" || m.Leader == string(ctx.Runtime().Node()) && !m.Leading {
@@ -97,7 +98,7 @@ func (n *Node) settle(ctx *runtime.Context) {
 	case n.stopping:
 	case n.master == nil && n.wanted != 0:
 		n.term = n.wanted
-		n.master = ctx.Spawn("master", n.cfg.Master(n.term))
+		n.master = ctx.Spawn("master", n.cfg.Master(n.term, n.election))
 	case n.master != nil && n.term != n.wanted && !n.ending:
 		n.ending = true
 		ctx.Stop(n.master)

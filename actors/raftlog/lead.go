@@ -58,6 +58,7 @@ func (l *Log) dropReads(ctx *runtime.Context) {
 func (l *Log) announce(ctx *runtime.Context) {
 	ctx.Send(ctx.Runtime().Local(l.cfg.OwnerPath), &messages.LeadershipChanged{
 		Leader: string(l.nodeOf(ctx, l.leader)), Term: l.term, Leading: l.leading && !l.silence.cutOff, OwnTermApplied: l.ownTermDone,
+		Election: l.succession.election,
 	})
 }
 
@@ -77,6 +78,7 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 	l.applied = m.Applied
 	if l.leading && !l.ownTermDone && l.ownTermIndex != 0 && l.applied >= l.ownTermIndex {
 		l.ownTermDone = true
+		l.succession.win(l.term, ctx.Now())
 		held := l.held
 		l.held = nil
 		for _, r := range held {

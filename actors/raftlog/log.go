@@ -95,6 +95,8 @@ type Log struct {
 	loneVoter  loneVoter
 	install    *installing  // a snapshot that the catalog is fetching, or nil
 	standby    standbyState // as last reported to the coordinator
+
+	succession succession
 }
 
 type heldRead struct {

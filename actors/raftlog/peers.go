@@ -150,6 +150,7 @@ func (l *Log) refusal(m *raftpb.Message) string {
 }
 
 func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
+	l.succession.hear(m, l.term, ctx.Now())
 	switch m.GetType() {
 	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat:
 		if m.GetTerm() >= l.term {

@@ -88,6 +88,9 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 	l.awaitCommitted(ctx)
 	l.reportLeaderless(ctx)
 	now, s := ctx.Now(), &l.silence
+	if l.ownTermDone && !s.cutOff {
+		l.succession.ledAt = now
+	}
 	if l.leading || !logconf.Voter(l.conf, l.cfg.RaftID) || l.install != nil || l.ready != nil || l.loneVoter.on {
 		if l.leading {
 			s.heard(now)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -89,7 +90,7 @@ func TestStory_TheStatusNamesTheNodeWhoseClockIsWrong(t *testing.T) {
 	p := newClusterProbe(t, 1320, 3)
 	warnings := func() string {
 		p.story.world.Run(5 * time.Second)
-		return strings.Join(ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()}).Warnings, "\n")
+		return strings.Join(warning.Texts(ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()}).Warnings), "\n")
 	}
 	require.Empty(t, warnings())
 	for _, h := range p.story.hosts { // the master among them

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -48,7 +49,7 @@ func TestStory_WritesGoOnWhileADiskHangs(t *testing.T) {
 			}
 			assert.Less(t, slowest, 3*time.Second)
 			status := ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
-			assert.Contains(t, strings.Join(status.Warnings, "\n"), "the disk of "+string(hung.name)+" (it has not answered since ")
+			assert.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"), "the disk of "+string(hung.name)+" (it has not answered since ")
 			assert.Equal(t, "degraded", status.State)
 			assert.Greater(t, round, 30, "the disk is left alone while it hangs")
 			p.story.world.Run(hang)
@@ -57,7 +58,7 @@ func TestStory_WritesGoOnWhileADiskHangs(t *testing.T) {
 			}
 			through(hung, round)
 			status = ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
-			assert.NotContains(t, strings.Join(status.Warnings, "\n"), "has not answered")
+			assert.NotContains(t, strings.Join(warning.Texts(status.Warnings), "\n"), "has not answered")
 			assert.Equal(t, "healthy", status.State)
 			assert.Empty(t, p.story.bad)
 			t.Logf("slowest %v, %d rounds", slowest, round)

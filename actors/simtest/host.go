@@ -101,6 +101,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.NoArchive {
 		opt.ArchiveEvery = 0
 	}
+	if h.story.params.History {
+		opt.Traffic = func() []*messages.RequestCounts { return []*messages.RequestCounts{{Durations: []uint64{1}}} }
+	}
 	opt.UploadIdle = 5 * time.Second
 	opt.Announced = func(ready bool, reason string) { h.ready, h.reason = ready, reason }
 	opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) { h.catalog, h.conf = c, conf }

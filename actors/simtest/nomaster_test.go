@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -31,7 +32,7 @@ func TestStory_WhoAsksHowThingsStandHearsSoonThatThereIsNoMasterAndWhy(t *testin
 	s := ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
 	assert.Equal(t, "no_master", s.State)
 	assert.True(t, s.Unchecked)
-	assert.Contains(t, strings.Join(s.Warnings, "\n"), why)
+	assert.Contains(t, strings.Join(warning.Texts(s.Warnings), "\n"), why)
 
 	p.story.hosts[1].turnOn()
 	require.True(t, p.story.world.RunUntil(func() bool { return p.host.ready }, 20*time.Second))

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 	"tiercel/store/volume"
 )
@@ -94,7 +95,7 @@ func TestStory_WhatNoCopyHasStaysUntilItIsStoredAgainAndTheRestIsMoved(t *testin
 	require.Len(t, last.Blockers, 2)
 	assert.Regexp(t, `^no copy can be read of /cache/\d+ of tenant `+clientTenant+`$`, last.Blockers[1])
 	status := ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
-	assert.Contains(t, strings.Join(status.Warnings, "\n"), "every copy of volume "+model.VolumeID(row.Id).String()+" is damaged")
+	assert.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"), "every copy of volume "+model.VolumeID(row.Id).String()+" is damaged")
 
 	lost := 0
 	for n := range 30 {

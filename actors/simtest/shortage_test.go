@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -34,7 +35,7 @@ func TestStory_ADrainSaysWhatTheClusterCannotGiveThenAndTheStatusKeepsSayingIt(t
 	r = ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(leaves.name)})
 	require.NotNil(t, r.Job)
 	lacks(r.Warnings, "a drain")
-	lacks(p.status().Warnings, "while it is drained")
+	lacks(warning.Texts(p.status().Warnings), "while it is drained")
 	again := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(leaves.name), Cancel: true})
 	require.Nil(t, again.Error)
 	assert.Empty(t, p.status().Warnings, "it stays")
@@ -71,7 +72,7 @@ func TestStory_AChangedTierNamesItsJobAndWhatTheClusterCannotGive(t *testing.T) 
 	tooMany := set(5)
 	require.Len(t, tooMany.Warnings, 1)
 	assert.Contains(t, tooMany.Warnings[0], "the important tier asks for 5 copies on hosts of their own, and there are workers on 3")
-	assert.Equal(t, tooMany.Warnings, p.status().Warnings)
+	assert.Equal(t, tooMany.Warnings, warning.Texts(p.status().Warnings))
 	ends(tooMany.Job)
 	p.wholeAgain("as many as there are")
 	p.readBack()
@@ -115,7 +116,7 @@ func TestStory_AWorkerThatFallsSilentIsNamedUntilItIsBack(t *testing.T) {
 	gone.turnOff(false)
 	named := func() bool {
 		s = p.status()
-		return strings.Contains(strings.Join(s.Warnings, "\n"), "nothing is heard of "+string(gone.name)+"; start them")
+		return strings.Contains(strings.Join(warning.Texts(s.Warnings), "\n"), "nothing is heard of "+string(gone.name)+"; start them")
 	}
 	require.True(t, p.story.world.RunUntil(named, time.Minute))
 	assert.Equal(t, "degraded", s.State)

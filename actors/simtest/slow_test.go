@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -44,7 +45,7 @@ func TestStory_WritesLeaveASlowDiskAlone(t *testing.T) {
 			t.Logf("slowest write before %v, then %v, in the end %v", before, during, after)
 			assert.Less(t, after, delay, "no write waits for the slow disk any more")
 			s := status()
-			assert.Contains(t, strings.Join(s.Warnings, "\n"), "the disk of "+string(slow.name)+" (making a write durable takes ")
+			assert.Contains(t, strings.Join(warning.Texts(s.Warnings), "\n"), "the disk of "+string(slow.name)+" (making a write durable takes ")
 			assert.Equal(t, "degraded", s.State)
 			assert.NotEqual(t, slow, p.story.master(), "every write would wait for the master's disk")
 			p.story.world.Run(lasts + 30*time.Second)
@@ -111,7 +112,7 @@ func TestStory_RepairCopiesToASlowDiskOnlyWhereNoOtherIsFree(t *testing.T) {
 	for n := range 100 { // volumes that are full without the slow disk
 		p.large(fmt.Sprint("/sessions/more/", n), fmt.Sprint("session ", n), 4000)
 	}
-	require.Contains(t, strings.Join(p.status().Warnings, "\n"), "the disk of "+string(slow.name))
+	require.Contains(t, strings.Join(warning.Texts(p.status().Warnings), "\n"), "the disk of "+string(slow.name))
 	held := p.holds(slow)
 	require.NotEqual(t, dies, p.story.master())
 	require.NotEmpty(t, p.holds(dies))

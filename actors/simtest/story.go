@@ -21,6 +21,7 @@ type Params struct {
 	Still      bool          // nothing is rebalanced or compacted by itself
 	License    license.Level // that the cluster is founded with; empty: enterprise
 	NoFailover bool          // one voter and a standby, whatever the number of nodes
+	History    bool          // nodes keep a history, and each counts one request for each report
 	NoArchive  bool          // turns the catalog archive off
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.
 	ArchiveEvery time.Duration

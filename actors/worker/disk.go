@@ -7,6 +7,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"
@@ -171,17 +172,16 @@ func (w *Worker) capacityReport(ctx *runtime.Context, m *capacityRead, states []
 			damaged++
 		}
 	}
-	var notices []string
-	if w.cfg.Notices != nil {
-		notices = w.cfg.Notices()
-	}
-	return &messages.CapacityReport{
-		Notices: notices,
-		Node:    string(ctx.Runtime().Node()), TotalBytes: total, FreeBytes: free, UsedBytes: uint64(m.used),
+	report := &messages.CapacityReport{
+		Node: string(ctx.Runtime().Node()), TotalBytes: total, FreeBytes: free, UsedBytes: uint64(m.used),
 		DiskType: w.cfg.DiskType, AcceptsWrites: writable > 0, WritableBytes: writable, Volumes: uint64(len(states)),
 		IoLoad: w.load.whole, IoLoadKnown: true, Failing: failing, DamagedVolumes: damaged,
 		FileSystem: w.cfg.FileSystem, FileSystemTotalBytes: wholeTotal, FileSystemWritableBytes: wholeWritable,
 	}
+	if w.cfg.Notices != nil {
+		warning.AddTo(report, w.cfg.Notices())
+	}
+	return report
 }
 
 // writableBytes returns the space available for new content. It keeps the reserve free, and keeps the used share of the

@@ -38,7 +38,7 @@ type Config struct {
 	// AppendPatience is how long a primary waits for a follower's acknowledgement.
 	AppendPatience time.Duration
 	// Notices, if not nil, returns messages about this node for operators. It must not block.
-	Notices func() []string
+	Notices func() []*messages.Warning
 	// Epoch is the highest epoch accepted so far. UpdateNode makes a higher one durable.
 	Epoch      model.Epoch
 	UpdateNode func(func(*datadir.NodeFile)) error

@@ -14,6 +14,16 @@ func (c *Client) Status(ctx context.Context) (api.ClusterStatus, error) {
 	return get[api.ClusterStatus](ctx, c, "status", "/cluster/status", nil)
 }
 
+// History returns the main figures of the cluster over the last "hour" or "day".
+func (c *Client) History(ctx context.Context, span string) (api.History, error) {
+	return get[api.History](ctx, c, "history", "/cluster/history", given("range", span))
+}
+
+// WhoAmI returns name, role, tenant and expiry of the client's token.
+func (c *Client) WhoAmI(ctx context.Context) (api.Identity, error) {
+	return get[api.Identity](ctx, c, "whoami", "/whoami", nil)
+}
+
 // Workers returns all workers of the cluster, without their volumes.
 func (c *Client) Workers(ctx context.Context) (api.WorkerList, error) {
 	return get[api.WorkerList](ctx, c, "workers", "/cluster/workers", nil)

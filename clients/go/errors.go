@@ -94,6 +94,7 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) error {
 	var dns *net.DNSError
 	var certificate *tls.CertificateVerificationError
 	var name x509.HostnameError
+	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &dns):
 		f.ambiguous, f.unreachable, f.elsewhere = false, true, true
@@ -108,6 +109,10 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) error {
 		f.again, f.ambiguous, f.unfit = false, false, true
 		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate that answers at %s is for other names: %s. Use one of them in Options.Server, or make a certificate with this name, too ('tiercel certs node --names')",
 			server, strings.Join(certificateNames(name.Certificate), ", "))
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		f.again, f.ambiguous, f.unfit = false, false, true
+		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate of %s has expired or is not valid yet (%s); "+
+			"replace it on that node ('tiercel certs node --help'), or set this machine's clock", server, invalid.Detail)
 	case errors.As(err, &certificate):
 		f.again, f.ambiguous, f.unfit = false, false, true
 		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate of %s is not trusted; name the authority it is of in Options.Authorities: %w", server, certificate.Err)

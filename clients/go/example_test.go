@@ -89,12 +89,16 @@ func ExampleClient_Status() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(status.State, status.Warnings)
+	fmt.Println(status.State)
+	for _, w := range status.Warnings {
+		fmt.Println(w.Severity+":", w.Text)
+	}
 	if status.Workers != nil { // else it is not known
 		fmt.Println(status.Workers.Total, "worker")
 	}
 	// Output:
-	// healthy [tier 1 has one copy only]
+	// healthy
+	// warning: tier 1 has one copy only
 	// 1 worker
 }
 

@@ -83,7 +83,7 @@ func (e *Entry) Expired(now time.Time) bool { return !e.Expires.IsZero() && !now
 
 // Principal returns the identity that the token grants.
 func (e *Entry) Principal() model.Principal {
-	return model.Principal{Name: e.Name, Role: e.Role, Tenant: e.Tenant}
+	return model.Principal{Name: e.Name, Role: e.Role, Tenant: e.Tenant, Expires: e.Expires}
 }
 
 // Table is a set of tokens; it never changes.

@@ -37,6 +37,7 @@ type Catalog struct {
 	rules    map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
 	links    []*linkEnd                                    // by name
 	expiry   *messages.ExpiryRow
+	event    *messages.EventRow // the newest, or nil
 	// removedAt is the index of the newest command that deleted or renamed a client's file, or the index at which this
 	// catalog was loaded. It is not part of the state.
 	removedAt uint64
@@ -252,9 +253,9 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 	case *messages.Command_ChangeLink:
 		return c.changeLink(e, k.ChangeLink)
 	case *messages.Command_SetQuota:
-		return c.setQuota(k.SetQuota)
+		return c.setQuota(e, k.SetQuota)
 	case *messages.Command_RemoveQuota:
-		return c.removeQuota(k.RemoveQuota)
+		return c.removeQuota(e, k.RemoveQuota)
 	case *messages.Command_SetLicense:
 		return c.setLicense(e, k.SetLicense)
 	case *messages.Command_NoteLicenseTime:

@@ -71,6 +71,7 @@ func (c *Catalog) bootstrap(e entry, boot *messages.Bootstrap) *messages.Command
 		row.Tiers = append(row.Tiers, proto.CloneOf(tier))
 	}
 	c.setCluster(row)
+	c.record(e, messages.EventRow_FOUNDED, &event{Subject: row.ClusterId})
 	return &messages.CommandResult{Version: e.index, Created: true}
 }
 
@@ -128,6 +129,7 @@ func (c *Catalog) masterStarted(e entry, started *messages.MasterStarted) *messa
 		row.TermStarts = row.TermStarts[n-maxTermStarts:]
 	}
 	c.setCluster(row)
+	c.record(e, messages.EventRow_MASTER_ELECTED, &event{Worker: node, Subject: old.Master, Election: started.Election})
 	return &messages.CommandResult{Version: e.index}
 }
 
@@ -161,6 +163,7 @@ func (c *Catalog) keepMaster(e entry, keep *messages.KeepMaster) *messages.Comma
 		row := c.nextCluster()
 		row.KeptMaster = node
 		c.setCluster(row)
+		c.record(e, messages.EventRow_MASTER_CHOSEN, &event{Worker: node})
 	}
 	return &messages.CommandResult{Version: e.index}
 }
@@ -188,6 +191,7 @@ func (c *Catalog) raiseVersion(e entry, raise *messages.RaiseVersion) *messages.
 		row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: row.Term, Index: e.index})
 	}
 	c.setCluster(row)
+	c.record(e, messages.EventRow_VERSION_RAISED, &event{Number: uint64(version)})
 	return &messages.CommandResult{Version: e.index, Created: true}
 }
 

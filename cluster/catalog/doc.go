@@ -23,4 +23,6 @@
 // cluster/compaction (which volumes are damaged), cluster/model, cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota
 // (what a file counts), cluster/settings (which settings are shares), cluster/upgrade (which version brought what),
 // messages and store/kv. Its tests also import cluster/affected.
+//
+// events.go records what happened to the cluster, within the limits of cluster/events.
 package catalog

@@ -68,6 +68,9 @@ func (c *Catalog) createJob(e entry, create *messages.CreateJob) *messages.Comma
 		CreatedUnixMs: e.cmd.ProposedUnixMs, ChangedUnixMs: e.cmd.ProposedUnixMs,
 		TotalBytes: create.TotalBytes, TotalItems: create.TotalItems, BytesPerSecond: create.BytesPerSecond,
 	})
+	c.record(e, messages.EventRow_JOB_STARTED, &event{
+		Number: e.index, JobKind: create.Kind, Worker: create.Subject, Cause: create.Cause,
+	})
 	return &messages.CommandResult{Id: e.index, Created: true}
 }
 
@@ -156,6 +159,10 @@ func (c *Catalog) endJob(e entry, old *messages.JobRow, to messages.JobState) {
 		row.EndedUnixMs = e.cmd.ProposedUnixMs
 	}
 	c.setJob(row)
+	c.record(e, messages.EventRow_JOB_CHANGED, &event{
+		Number: row.Id, JobKind: row.Kind, JobState: to, Worker: row.Subject,
+		Cause: e.cmd.GetChangeJobState().GetCause(),
+	})
 	var ended []uint64
 	for _, j := range c.Jobs() {
 		if jobEnded(j.State) {

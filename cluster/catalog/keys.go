@@ -30,6 +30,7 @@ const (
 	prefixUpload      = "u/"
 	prefixVolume      = "v/"
 	prefixWorker      = "w/"
+	prefixEvent       = "y/"
 )
 
 func fileKey(tenant, path string) string        { return prefixFile + tenant + "\x00" + path }

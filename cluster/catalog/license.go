@@ -62,6 +62,7 @@ func (c *Catalog) setLicense(e entry, set *messages.SetLicense) *messages.Comman
 		row := c.nextCluster()
 		row.License = next
 		c.setCluster(row)
+		c.record(e, messages.EventRow_LICENSE_INSTALLED, &event{Subject: next.Id})
 		c.liftCopies()
 		c.relabel()
 	}
@@ -80,9 +81,13 @@ func (c *Catalog) noteLicenseTime(e entry, note *messages.NoteLicenseTime) *mess
 		row := c.nextCluster()
 		row.License = next
 		c.setCluster(row)
+		if next.Expired && !old.Expired {
+			c.record(e, messages.EventRow_LICENSE_EXPIRED, &event{Subject: next.Id})
+		}
 		if old.Expired && !next.Expired {
 			c.liftCopies()
 			c.relabel()
+			c.record(e, messages.EventRow_LICENSE_REVIVED, &event{Subject: next.Id})
 		}
 	}
 	return &messages.CommandResult{Version: e.index}

@@ -82,8 +82,11 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 	switch k := change.Kind.(type) {
 	case *messages.ChangeLink_Remove:
 		c.removeLink(l)
+		c.record(e, messages.EventRow_LINK_REMOVED, &event{Subject: l.row.Scope.Name})
 	case *messages.ChangeLink_Merge:
+		old := l.row.Terms
 		l.row.Terms = link.Merge(l.row.Terms, k.Merge)
+		c.recordTerms(e, l.row.Scope.Name, old, l.row.Terms)
 	case *messages.ChangeLink_Dial:
 		l.row.Dial = k.Dial
 	case *messages.ChangeLink_Report:
@@ -162,6 +165,7 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 	slices.SortFunc(c.links, func(a, b *linkEnd) int { return strings.Compare(a.key(), b.key()) })
 	c.touch(l)
 	c.expireWithin(0)
+	c.record(e, messages.EventRow_LINK_ADDED, &event{Subject: scope.Name})
 	return &messages.CommandResult{Version: e.index, Created: true}
 }
 

@@ -88,6 +88,9 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		c.decode(prefix+rest, value, row)
 		c.cacheRule(tenant, row)
 	case prefixExpired: // read when it is needed
+	case prefixEvent: // the newest comes last
+		c.event = &messages.EventRow{}
+		c.loadNumbered(prefix, rest, value, c.event)
 	case prefixGarbage:
 		c.garbage++
 	case prefixWorker:

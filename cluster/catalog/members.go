@@ -165,6 +165,7 @@ func (c *Catalog) markDamaged(e entry, mark *messages.MarkDamaged) *messages.Com
 	}
 	if m := row.Members[i]; m.Verified || !m.Damaged {
 		m.Verified, m.Damaged, m.DamagedAt = false, true, e.index
+		c.record(e, messages.EventRow_COPY_DAMAGED, &event{Worker: mark.Node, Number: row.Id, Cause: mark.Cause})
 		if compaction.Damaged(v.row) {
 			c.damagedAt = e.index
 		}

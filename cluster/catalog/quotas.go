@@ -15,7 +15,7 @@ import (
 
 // setQuota limits a tenant, if the licence has quotas. Existing limits stay in force without that licence, and can be
 // removed. A limit below the present usage removes nothing: only writes that raise the usage are refused.
-func (c *Catalog) setQuota(set *messages.SetQuota) *messages.CommandResult {
+func (c *Catalog) setQuota(e entry, set *messages.SetQuota) *messages.CommandResult {
 	name := set.GetTenant()
 	switch {
 	case model.CheckTenant(name) != nil:
@@ -31,11 +31,12 @@ func (c *Catalog) setQuota(set *messages.SetQuota) *messages.CommandResult {
 	row := c.tenantOf(name).row
 	row.Limited, row.LimitBytes, row.UsedWhenLimitedBytes = true, set.LimitBytes, row.UsedBytes
 	c.limited[name] = true
+	c.record(e, messages.EventRow_QUOTA_SET, &event{Subject: name, Number: uint64(set.LimitBytes)})
 	return &messages.CommandResult{}
 }
 
 // removeQuota removes a tenant's limit, if it has one.
-func (c *Catalog) removeQuota(remove *messages.RemoveQuota) *messages.CommandResult {
+func (c *Catalog) removeQuota(e entry, remove *messages.RemoveQuota) *messages.CommandResult {
 	name := remove.GetTenant()
 	if model.CheckTenant(name) != nil {
 		return refuse("bad_tenant")
@@ -45,6 +46,7 @@ func (c *Catalog) removeQuota(remove *messages.RemoveQuota) *messages.CommandRes
 		t.row.Limited, t.row.LimitBytes, t.row.UsedWhenLimitedBytes = false, 0, 0
 		delete(c.limited, name)
 		c.forgetEmpty(t)
+		c.record(e, messages.EventRow_QUOTA_REMOVED, &event{Subject: name})
 	}
 	return &messages.CommandResult{}
 }

@@ -56,6 +56,7 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	row.AdoptBelow = row.NextReplicaGen
 	row.Brake = nil // it was engaged because of workers of the old generation
 	c.setCluster(row)
+	c.record(e, messages.EventRow_RECOVERED, &event{Number: rec.Generation, Cause: rec.Cause})
 	for _, id := range c.order {
 		c.unverify(c.volumes[id])
 	}

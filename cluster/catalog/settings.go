@@ -30,6 +30,7 @@ func (c *Catalog) setSettings(e entry, set *messages.SetSettings) *messages.Comm
 	row := c.nextCluster()
 	row.Settings = proto.CloneOf(set.Settings)
 	row.Settings.Version = e.index
+	c.record(e, messages.EventRow_SETTINGS_CHANGED, &event{OldSettings: c.cluster.Settings, NewSettings: row.Settings})
 	c.setCluster(row)
 	if c.expiry.StepMs != 0 {
 		c.expireWithin(row.Settings.UploadExpirySeconds)
@@ -98,5 +99,6 @@ func (c *Catalog) setTier(e entry, set *messages.SetTier) *messages.CommandResul
 		return refuse("bad_field", "field", "prefixes and suffixes")
 	}
 	c.setCluster(row)
+	c.record(e, messages.EventRow_TIER_CHANGED, &event{Number: uint64(t.Tier)})
 	return &messages.CommandResult{Version: e.index}
 }

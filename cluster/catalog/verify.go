@@ -57,6 +57,8 @@ type audit struct {
 	usage     map[string]*messages.TenantRow // recomputed
 	manifests map[uint64]*manifestAudit
 	ages      map[string]string // age rows not matched yet, by key
+
+	events uint64 // rows seen
 }
 
 // manifestAudit is what was found of one manifest.

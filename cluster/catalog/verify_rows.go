@@ -27,6 +27,8 @@ func (a *audit) row(key, value string) {
 		a.manifestRow(key, rest, value)
 	case prefixExpired:
 		a.decode(key, value, &messages.ExpiredRow{})
+	case prefixEvent:
+		a.eventRow(key, value)
 	case prefixGarbage:
 		id, okID := parseHex(rest, 16)
 		first, okFirst := parseHex(value, 8)

@@ -94,7 +94,7 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 			edit(t, r.ix, "c", &messages.ClusterRow{}, func(row *messages.ClusterRow) { row.NextVolume = 2 })
 		}, "at or above the counter"},
 		"applied":      {func(_ *testing.T, r *rig) { r.ix.Set("a", hex16(3)) }, "applied"},
-		"unknown kind": {func(_ *testing.T, r *rig) { r.ix.Set("y/1", "") }, "no known kind"},
+		"unknown kind": {func(_ *testing.T, r *rig) { r.ix.Set("?/1", "") }, "no known kind"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := full(t)

@@ -94,6 +94,11 @@ func (c *Catalog) registerWorker(e entry, register *messages.RegisterWorker) *me
 		}
 	}
 	c.setWorker(node, next)
+	if old == nil {
+		c.record(e, messages.EventRow_WORKER_JOINED, &event{Worker: node, Subject: next.Address})
+	} else if next.Incarnation > old.Incarnation {
+		c.record(e, messages.EventRow_WORKER_RESTARTED, &event{Worker: node, Subject: next.Version})
+	}
 	if next.DcAsked != "" || old != nil && old.Dc != next.Dc {
 		c.relabel()
 	}
@@ -156,6 +161,7 @@ func (c *Catalog) transit(e entry, node string, to messages.WorkerState, missed 
 	}
 	next.State = to
 	c.setWorker(node, next)
+	c.record(e, messages.EventRow_WORKER_CHANGED, &event{Worker: node, WorkerState: to, Cause: cause})
 	// Drop the uploads of its gateway, which hold space and reservations. Its sessions stay: if the node only stood still,
 	// they still answer its repeated commands.
 	if to == messages.WorkerState_DECOMMISSIONED || to == messages.WorkerState_LEFT {
@@ -265,6 +271,7 @@ func (c *Catalog) dropLeft(e entry, v *volume) {
 func (c *Catalog) lose(e entry, row *messages.VolumeRow, from uint64) {
 	row.Lost = append(row.Lost, &messages.LostRange{From: from, To: row.CommittedEnd, LoggedAt: e.index})
 	c.lostAt = e.index
+	c.record(e, messages.EventRow_CONTENT_LOST, &event{Number: row.Id})
 }
 
 // verifyMember records that a member's copy of a sealed volume is whole.
@@ -302,6 +309,11 @@ func (c *Catalog) setStormBrake(e entry, set *messages.SetStormBrake) *messages.
 	row := c.nextCluster()
 	row.Brake = proto.CloneOf(set.Brake)
 	row.Brake.SinceUnixMs = e.cmd.ProposedUnixMs
+	if was := c.cluster.Brake.GetEngaged(); row.Brake.Engaged && !was {
+		c.record(e, messages.EventRow_BRAKE_ENGAGED, &event{Cause: row.Brake.Reason})
+	} else if was && !row.Brake.Engaged {
+		c.record(e, messages.EventRow_BRAKE_RELEASED, &event{Cause: row.Brake.Reason})
+	}
 	c.setCluster(row)
 	return &messages.CommandResult{Version: e.index}
 }
@@ -321,6 +333,7 @@ func (c *Catalog) raiseGeneration(e entry, raise *messages.RaiseGeneration) *mes
 	row := c.nextCluster()
 	row.Generation, row.Fork = raise.Generation, raise.Fork
 	c.setCluster(row)
+	c.record(e, messages.EventRow_TAKEN_OVER, &event{Number: raise.Generation})
 	nodes, rows := c.Workers()
 	for i, node := range nodes {
 		w := rows[i]

@@ -186,7 +186,7 @@ func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 	assert.Empty(t, quiet.Warnings)
 	assert.Len(t, quiet.Features, len(table))
 	require.Len(t, at(88*day, 5).Warnings, 1)
-	assert.Contains(t, at(88*day, 5).Warnings[0], "expires on 1970-04-11T00:00:00Z, in 12 days")
+	assert.Contains(t, at(88*day, 5).Warnings[0].Text, "expires on 1970-04-11T00:00:00Z, in 12 days")
 
 	row = Note(row, 100*day.Milliseconds())
 	after := at(101*day, 5)
@@ -194,13 +194,13 @@ func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 	assert.Equal(t, StateExpired, after.State)
 	assert.EqualValues(t, 1, after.MaxWorkers)
 	require.Len(t, after.Warnings, 4, "%v", after.Warnings)
-	assert.Contains(t, after.Warnings[0], "expired on 1970-04-11T00:00:00Z: the cluster works at the level free. Reads, deletes, repair, drain")
-	assert.Contains(t, after.Warnings[1], "5 data workers are there and the licence level free allows 1: they stay")
-	assert.Contains(t, after.Warnings[2], "new volumes of tier 1 have one copy")
-	assert.Contains(t, after.Warnings[3], "new volumes of tier 2 have one copy")
+	assert.Contains(t, after.Warnings[0].Text, "expired on 1970-04-11T00:00:00Z: the cluster works at the level free. Reads, deletes, repair, drain")
+	assert.Contains(t, after.Warnings[1].Text, "5 data workers are there and the licence level free allows 1: they stay")
+	assert.Contains(t, after.Warnings[2].Text, "new volumes of tier 1 have one copy")
+	assert.Contains(t, after.Warnings[3].Text, "new volumes of tier 2 have one copy")
 
 	early := at(100*day-5*time.Minute, 1)
-	assert.Contains(t, early.Warnings[0], "the clock of this node is 5 minutes behind the time that the licence l-1 counts by", "it ended by a clock that was ahead")
+	assert.Contains(t, early.Warnings[0].Text, "the clock of this node is 5 minutes behind the time that the licence l-1 counts by", "it ended by a clock that was ahead")
 
 	alone := Describe(nil, 1, time.UnixMilli(0))
 	assert.Equal(t, StateNone, alone.State)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -62,32 +63,38 @@ func CountWorkers(rows []*messages.WorkerRow) (n int) {
 	return n
 }
 
-func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (out []string) {
+func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (out []*messages.Warning) {
 	if row != nil {
 		ends := time.UnixMilli(row.ExpiresUnixMs).UTC()
 		left, behind := ends.Sub(now), time.UnixMilli(row.SeenUnixMs).Sub(now)
 		if behind >= wrongBy {
-			out = append(out, fmt.Sprintf("the clock of this node is %s behind the time that the licence %s counts by: it is behind, or clocks were ahead before. "+
-				"Set it right ('timedatectl' shows whether NTP does)", span(behind), row.Id))
+			out = append(out, warning.ClockWrong.Newf(
+				"the clock of this node is %s behind the time that the licence %s counts by: it is behind, or clocks were ahead before. "+
+					"Set it right ('timedatectl' shows whether NTP does)", span(behind), row.Id))
 		}
 		switch {
 		case row.Expired:
-			out = append(out, fmt.Sprintf("the licence %s (%s) expired on %s: the cluster works at the level free. Reads, deletes, repair, drain and the "+
-				"workers that are there go on; install a new one with `tiercel license install`", row.Id, row.Level, ends.Format(time.RFC3339)))
+			out = append(out, warning.LicenseExpired.Newf(
+				"the licence %s (%s) expired on %s: the cluster works at the level free. Reads, deletes, repair, drain and the "+
+					"workers that are there go on; install a new one with `tiercel license install`", row.Id, row.Level, ends.Format(time.RFC3339)))
 		case left <= 0:
-			out = append(out, fmt.Sprintf("by the clock of this node the licence %s ended on %s, by most clocks of the cluster it has not: set its clock right ('timedatectl' shows whether NTP does)",
+			out = append(out, warning.ClockWrong.Newf(
+				"by the clock of this node the licence %s ended on %s, by most clocks of the cluster it has not: set its clock right ('timedatectl' shows whether NTP does)",
 				row.Id, ends.Format(time.RFC3339)))
 		case left <= WarnBefore:
-			out = append(out, fmt.Sprintf("the licence %s (%s) expires on %s, in %s: from then on the cluster works at the level free",
+			out = append(out, warning.LicenseExpiring.Newf(
+				"the licence %s (%s) expires on %s, in %s: from then on the cluster works at the level free",
 				row.Id, row.Level, ends.Format(time.RFC3339), span(left)))
 		}
 	}
 	if most := g.MaxWorkers(); most > 0 && uint64(workers) > most {
-		out = append(out, fmt.Sprintf("%d data workers are there and the licence level %s allows %d: they stay, and no other is taken in", workers, g.level, most))
+		out = append(out, warning.LicenseLimits.Newf(
+			"%d data workers are there and the licence level %s allows %d: they stay, and no other is taken in", workers, g.level, most))
 	}
 	for _, t := range model.Tiers[:2] { // tier 3 has one copy anyway
 		if d := g.DenyCopies(t); d != nil && workers > 1 {
-			out = append(out, fmt.Sprintf("new volumes of tier %d have one copy, and nobody can ask for the tier by name: %s. Volumes that are open go on with the copies they have", t, Sentence(d.facts)))
+			out = append(out, warning.LicenseLimits.Newf(
+				"new volumes of tier %d have one copy, and nobody can ask for the tier by name: %s. Volumes that are open go on with the copies they have", t, Sentence(d.facts)))
 		}
 	}
 	return out

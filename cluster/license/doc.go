@@ -16,4 +16,6 @@
 //     is registered already.
 //
 // Read first: table.go (levels and features), rule.go (what a row allows, and when).
+//
+// The codes of its warnings are in cluster/warning.
 package license

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -45,7 +46,7 @@ func (g Grant) Relabel(rows []*messages.WorkerRow) (places []int) {
 }
 
 // labelWarnings returns warnings about workers whose requested datacenter label is not in effect.
-func (g Grant) labelWarnings(nodes []string, rows []*messages.WorkerRow) (out []string) {
+func (g Grant) labelWarnings(nodes []string, rows []*messages.WorkerRow) (out []*messages.Warning) {
 	var labels []string
 	for _, w := range rows {
 		if w.State != messages.WorkerState_LEFT && w.DcAsked != "" {
@@ -63,8 +64,9 @@ func (g Grant) labelWarnings(nodes []string, rows []*messages.WorkerRow) (out []
 				others = append(others, nodes[i])
 			}
 		}
-		out = append(out, fmt.Sprintf("started with --dc %s and kept in datacenter %s: %s. %s is not part of the licence level %s, so a label counts when all workers have it. "+
-			"If %s is right, start the others with it, too (%s), or remove those that are gone; if it is not, start these with the one they had",
+		out = append(out, warning.LicenseLimits.Newf(
+			"started with --dc %s and kept in datacenter %s: %s. %s is not part of the licence level %s, so a label counts when all workers have it. "+
+				"If %s is right, start the others with it, too (%s), or remove those that are gone; if it is not, start these with the one they had",
 			label, named(stay), named(waiting), CrossDC.Title(), g.level, label, named(others)))
 	}
 	return out

@@ -1,5 +1,9 @@
 package model
 
+import (
+	"time"
+)
+
 // Role says what a token may do.
 type Role string
 
@@ -39,9 +43,10 @@ func (r Role) Includes(needed Role) bool {
 
 // Principal identifies the sender of a request: a token's name, role and scope.
 type Principal struct {
-	Name   string
-	Role   Role
-	Tenant string // empty: bound to the cluster
+	Name    string
+	Role    Role
+	Tenant  string    // empty: bound to the cluster
+	Expires time.Time // zero: never
 }
 
 // TokenPrefix begins every token, so that people and loggers can recognize one.

@@ -8,12 +8,13 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/cluster/voters"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
 // Of returns a warning for each shortage. Workers that have left, are decommissioned or are draining do not count.
 // nodes has the node id of each row.
-func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) (out []string) {
+func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) (out []*messages.Warning) {
 	if cluster == nil {
 		return nil
 	}
@@ -25,7 +26,8 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 		}
 	}
 	if cluster.Failover && grant.Has(license.Failover) && stay == 2 && voters.Size(stay, true) == 1 {
-		out = append(out, "no other node takes over by itself when the master fails: that needs 3 workers, and 2 stay; add one")
+		out = append(out, warning.NoFailover.Newf(
+			"no other node takes over by itself when the master fails: that needs 3 workers, and 2 stay; add one"))
 	}
 	return out
 }
@@ -56,14 +58,16 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 	return len(on), stay
 }
 
-func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay int) (out []string) {
+func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay int) (out []*messages.Warning) {
 	if least := tier.MinCopies(cluster.Tiers, t, stay); hosts < least {
-		out = append(out, fmt.Sprintf("writes of the %s tier wait: each needs %s on hosts of their own before it is acknowledged, and there are workers on %d; "+
-			"add workers, or lower min_copies of tier %d", t.Name(), counted(least, "copy", "copies"), hosts, t))
+		out = append(out, warning.WritesBlocked.Newf(
+			"writes of the %s tier wait: each needs %s on hosts of their own before it is acknowledged, and there are workers on %d; "+
+				"add workers, or lower min_copies of tier %d", t.Name(), counted(least, "copy", "copies"), hosts, t))
 	}
 	if wanted := tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor)); hosts < wanted {
-		out = append(out, fmt.Sprintf("the %s tier asks for %s on hosts of their own, and there are workers on %d: files have no more than that; "+
-			"add workers, or lower copies of tier %d", t.Name(), counted(wanted, "copy", "copies"), hosts, t))
+		out = append(out, warning.TooFewHosts.Newf(
+			"the %s tier asks for %s on hosts of their own, and there are workers on %d: files have no more than that; "+
+				"add workers, or lower copies of tier %d", t.Name(), counted(wanted, "copy", "copies"), hosts, t))
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/license"
 	"tiercel/cluster/shortage"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -70,7 +71,7 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 		{"fewer copies", license.Enterprise, set(1, 2, 0), "a@1 b@2", []string{failover}},
 	} {
 		nodes, rows := workers(c.workers)
-		got := shortage.Of(cluster(c.level, c.change), nodes, rows)
+		got := warning.Texts(shortage.Of(cluster(c.level, c.change), nodes, rows))
 		assert.Equal(t, slices.Contains(c.want, waits1), shortage.Waits(cluster(c.level, c.change), nodes, rows), c.what)
 		require.Len(t, got, len(c.want), "%s: %q", c.what, got)
 		for i := range got {
@@ -84,7 +85,7 @@ func TestOf_SaysHowManyThereAreAndWhatToDo(t *testing.T) {
 	nodes, rows := workers("a@1 b@2 c@2")
 	assert.Equal(t, []string{
 		"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2: files have no more than that; add workers, or lower copies of tier 1",
-	}, shortage.Of(cluster(license.Enterprise, nil), nodes, rows))
+	}, warning.Texts(shortage.Of(cluster(license.Enterprise, nil), nodes, rows)))
 }
 
 func TestNew_IsWhatAChangeBringsAbout(t *testing.T) {

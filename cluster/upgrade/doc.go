@@ -8,4 +8,6 @@
 //
 // Commands, fields and enum values declare their version with the options of messages/options.proto. A rule of
 // cluster/catalog that changes asks Catalog.since. docs/howto/log-command.md shows both.
+//
+// The codes of its warnings are in cluster/warning.
 package upgrade

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -42,20 +43,22 @@ func (s Stand) Due(settings *messages.Settings) bool {
 // maxNamed nodes are named in a notice.
 const maxNamed = 5
 
-// Notice explains why an upgrade is not complete and what to do, or returns "".
-func (s Stand) Notice(settings *messages.Settings) string {
+// Notice explains why an upgrade is not complete and what to do, or returns nil.
+func (s Stand) Notice(settings *messages.Settings) *messages.Warning {
 	switch {
 	case s.Version == 0 || s.Version >= Newest:
-		return ""
+		return nil
 	case len(s.Older) > 0:
 		nodes := strings.Join(s.Older[:min(maxNamed, len(s.Older))], ", ")
 		if more := len(s.Older) - maxNamed; more > 0 {
 			nodes += fmt.Sprintf(" and %d more", more)
 		}
-		return fmt.Sprintf("the cluster is being upgraded: it works as version %d until %s runs the newer program too, or is removed from the cluster", s.Version, nodes)
+		return warning.UpgradeUnderWay.Newf(
+			"the cluster is being upgraded: it works as version %d until %s runs the newer program too, or is removed from the cluster", s.Version, nodes)
 	case settings.GetHoldVersion():
-		return fmt.Sprintf("all nodes are upgraded, and the cluster keeps version %d because upgrade.hold is set: a node can still go back to the older program. "+
-			"'tiercel config set upgrade.hold=false' completes the upgrade", s.Version)
+		return warning.UpgradeHeld.Newf(
+			"all nodes are upgraded, and the cluster keeps version %d because upgrade.hold is set: a node can still go back to the older program. "+
+				"'tiercel config set upgrade.hold=false' completes the upgrade", s.Version)
 	}
-	return ""
+	return nil
 }

@@ -79,8 +79,8 @@ func TestStand_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 		assert.Equal(t, Stand{Version: 1, Known: 1, Older: []string{"b"}}, s)
 		assert.False(t, s.Due(nil))
 	}
-	assert.Contains(t, Of(cluster, nodes, rows(1, Newest, 1)).Notice(nil), "until a, c runs")
-	assert.Contains(t, all.Notice(&messages.Settings{HoldVersion: true}), "upgrade.hold=false")
+	assert.Contains(t, Of(cluster, nodes, rows(1, Newest, 1)).Notice(nil).GetText(), "until a, c runs")
+	assert.Contains(t, all.Notice(&messages.Settings{HoldVersion: true}).GetText(), "upgrade.hold=false")
 	assert.Empty(t, all.Notice(nil))
 	assert.Empty(t, Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes, rows(Newest, Newest, Newest)).Notice(&messages.Settings{HoldVersion: true}))
 	gone := rows(Newest, 1, Newest)

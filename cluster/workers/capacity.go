@@ -3,6 +3,7 @@ package workers
 import (
 	"tiercel/cluster/capacity"
 	"tiercel/cluster/placement"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -61,11 +62,7 @@ func (v *View) parts() (nodes []string, parts []capacity.Part) {
 
 // nameDisk adds a worker to the warnings of its sum.
 func (v *View) nameDisk(sum *messages.CapacityReport, node string, r *messages.CapacityReport) {
-	for _, notice := range r.Notices {
-		if len(sum.Notices) < MaxNamed {
-			sum.Notices = append(sum.Notices, node+": "+notice)
-		}
-	}
+	warning.AddTo(sum, warning.OnNode(node, warning.In(r)))
 	full := placement.ShortOfSpace(r)
 	if full && len(sum.FullDisks) < MaxNamed {
 		sum.FullDisks = append(sum.FullDisks, node)

@@ -3,4 +3,6 @@
 //
 // It is pure: the coordinator brings the state. It imports cluster/capacity, cluster/health, cluster/model,
 // cluster/placement, cluster/tier and messages. Read view.go.
+//
+// The codes of its warnings are in cluster/warning.
 package workers

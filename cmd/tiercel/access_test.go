@@ -42,7 +42,8 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 	require.NoError(t, err)
 	who, err := live.Identify(made.Token, time.Now())
 	require.NoError(t, err)
-	assert.Equal(t, model.Principal{Name: "ci", Role: model.RoleReadOnly, Tenant: "acme"}, *who)
+	assert.Equal(t, model.Principal{Name: "ci", Role: model.RoleReadOnly, Tenant: "acme", Expires: who.Expires}, *who)
+	assert.WithinDuration(t, time.Now().Add(90*day), who.Expires, day)
 	_, err = live.Identify(made.Token, time.Now().AddDate(0, 0, 91))
 	assert.ErrorContains(t, err, "has expired")
 

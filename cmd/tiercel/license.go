@@ -17,6 +17,7 @@ import (
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/internal/version"
 )
@@ -76,7 +77,7 @@ func (a *app) verifyLicenseCommand() *command {
 			info := license.Describe(l.Facts(), 0, now)
 			doc := verifiedLicense{
 				Level: info.Level, State: info.State, ID: l.ID, Customer: l.Customer, IssuedAt: l.Issued.Format(time.RFC3339), ExpiresAt: l.Expires.Format(time.RFC3339),
-				Development: l.Development, Key: l.Key, Cluster: l.Cluster, Warnings: append([]string{}, info.Warnings...),
+				Development: l.Development, Key: l.Key, Cluster: l.Cluster, Warnings: append([]string{}, warning.Texts(info.Warnings)...),
 			}
 			if info.MaxWorkers > 0 {
 				doc.MaxWorkers = new(int64(info.MaxWorkers))

@@ -69,10 +69,10 @@ func (a *app) addVerbs(root *command) {
 	group("Work with files", a.putCommand(), a.getCommand(), a.lsCommand(), a.rmCommand(), a.relocateCommand(false),
 		a.relocateCommand(true), a.versioningCommand(), a.rollbackCommand())
 	group("Watch the cluster", a.statusCommand(), a.workersCommand(), a.masterCommand(), a.jobsCommand(),
-		a.replicationCommand(), a.explainCommand())
+		a.eventsCommand(), a.replicationCommand(), a.explainCommand())
 	group("Change the cluster", append(a.startCommands(), a.configCommand(), a.tierCommand(), a.quotaCommand(),
 		a.linkCommand(), a.licenseCommand())...)
-	group("Control access", a.tokenCommand(), a.keyCommand(), a.certsCommand(), a.auditCommand())
+	group("Control access", a.tokenCommand(), a.keyCommand(), a.certsCommand(), a.auditCommand(), a.whoamiCommand())
 	group("Back up and recover", a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.takeoverCommand(), a.fsckCommand())
 	root.AddCommand(a.benchCommand(), a.simCommand(), a.versionCommand())
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cmd/tiercel/internal/config"
@@ -41,12 +42,7 @@ parts are down.`,
 			}
 			s := clusterStatus(answer)
 			s.nameHosts(c.Context(), conn)
-			for _, t := range s.troubles() {
-				t.print(a.stdout)
-			}
-			if len(s.Warnings) > 0 || s.State != "healthy" {
-				fmt.Fprintln(a.stdout)
-			}
+			s.printTroubles(a.stdout)
 			_, err = fmt.Fprint(a.stdout, s.table())
 			return err
 		},
@@ -75,6 +71,9 @@ func (s clusterStatus) table() string {
 	row("workers", "%s", s.workers())
 	if c := s.Capacity; c != nil {
 		row("capacity", "%s free of %s, %s used", config.FormatBytes(c.FreeBytes), config.FormatBytes(c.TotalBytes), config.FormatBytes(c.UsedBytes))
+		if at := c.ForecastFullAt; at != nil {
+			row("forecast", "full on %s at the present growth", at.Time().Format(time.DateOnly))
+		}
 	} else {
 		row("capacity", "unknown")
 	}

@@ -1,25 +1,29 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/warning"
+	"tiercel/httpapi/api"
 )
 
 // trouble is a problem and its remedy.
 type trouble struct{ what, remedy string }
 
 // troubleOf splits a warning of the server, which is written "what is wrong; what to do".
-func troubleOf(warning string) trouble {
-	if i := strings.LastIndex(warning, "; "); i >= 0 {
-		return trouble{warning[:i], warning[i+2:]}
+func troubleOf(text string) trouble {
+	if i := strings.LastIndex(text, "; "); i >= 0 {
+		return trouble{text[:i], text[i+2:]}
 	}
-	return trouble{what: warning}
+	return trouble{what: text}
 }
 
 func (t trouble) print(out io.Writer) {
@@ -29,37 +33,33 @@ func (t trouble) print(out io.Writer) {
 	}
 }
 
-// troubles are what is wrong with the cluster, the worst first, which says the state, too.
-func (s *clusterStatus) troubles() []trouble {
-	var all []trouble
-	for _, w := range s.Warnings {
-		all = append(all, troubleOf(w))
-	}
-	if len(all) == 0 {
-		switch s.State {
-		case "healthy":
-			return nil
-		case "no_master":
-			all = []trouble{{"there is no master", "wait some seconds: one is being elected"}}
-		default:
-			all = []trouble{{"not all workers are well", "'tiercel workers' shows which, and since when"}}
-		}
-	}
-	first := &all[0]
-	switch s.State {
-	case "healthy":
-		first.what = "healthy, but " + first.what
-	case "no_master":
-		if !strings.Contains(first.what, "no master") {
-			first.what = "there is no master: " + first.what
-		}
-		if first.remedy == "" {
-			first.remedy = "wait some seconds, and ask again"
-		}
+// printTroubles prints what is wrong with the cluster, the worst first, and an empty line after it.
+func (s *clusterStatus) printTroubles(out io.Writer) {
+	all := s.Warnings
+	switch {
+	case len(all) > 0:
+	case s.State == "healthy":
+		return
+	case s.State == "no_master":
+		all = []api.Warning{{Severity: warning.Critical, Text: "there is no master"}}
 	default:
-		first.what = strings.ReplaceAll(orUnknown(s.State), "_", " ") + ": " + first.what
+		all = []api.Warning{{Severity: warning.Warning, Text: "not all workers are well", Command: "tiercel workers"}}
 	}
-	return all
+	for i, w := range all {
+		t := troubleOf(w.Text)
+		if i == 0 && s.State == "no_master" {
+			if !strings.Contains(t.what, "no master") {
+				t.what = "there is no master: " + t.what
+			}
+			t.remedy = cmp.Or(t.remedy, "wait some seconds, and ask again")
+		}
+		t.what = w.Severity + ": " + t.what
+		t.print(out)
+		if w.Command != "" && !strings.Contains(w.Text, w.Command) {
+			fmt.Fprintln(out, "  helps: "+w.Command)
+		}
+	}
+	fmt.Fprintln(out)
 }
 
 // machineID matches an automatic host label, which means nothing to a person.
@@ -78,7 +78,7 @@ func (w *worker) place() string {
 
 // nameHosts adds host and address to the worker ids in warnings, if the server answers in time.
 func (s *clusterStatus) nameHosts(ctx context.Context, conn *tiercel.Client) {
-	if !strings.Contains(strings.Join(s.Warnings, " "), "n-") {
+	if !slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return strings.Contains(w.Text, "n-") }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
@@ -93,6 +93,6 @@ func (s *clusterStatus) nameHosts(ctx context.Context, conn *tiercel.Client) {
 	}
 	names := strings.NewReplacer(pairs...)
 	for i := range s.Warnings {
-		s.Warnings[i] = names.Replace(s.Warnings[i])
+		s.Warnings[i].Text = names.Replace(s.Warnings[i].Text)
 	}
 }

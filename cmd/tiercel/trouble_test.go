@@ -21,13 +21,14 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 	for _, c := range []struct{ status, want string }{
 		{`{"state":"healthy","cluster_id":"c-1"}`, "state      healthy\ncluster    c-1"},
 		{`{"state":"degraded","warnings":["nothing is heard of n-1, n-2; start them","more is wrong"]}`,
-			"degraded: nothing is heard of n-1 on east-1 (10.0.0.1:1), n-2 at 10.0.0.2:1\n  to do: start them\nmore is wrong"},
+			"warning: nothing is heard of n-1 on east-1 (10.0.0.1:1), n-2 at 10.0.0.2:1\n  to do: start them\nwarning: more is wrong"},
 		{`{"state":"no_master","warnings":["there is no master: this node hears 1 of the 3 voters; start the others: n-1"]}`,
-			"there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1 on east-1 (10.0.0.1:1)"},
-		{`{"state":"no_master","warnings":["a node is starting"]}`, "there is no master: a node is starting\n  to do: wait some seconds, and ask again"},
-		{`{"state":"no_master"}`, "there is no master\n  to do: wait some seconds: one is being elected"},
-		{`{"state":"degraded"}`, "degraded: not all workers are well\n  to do: 'tiercel workers' shows which, and since when"},
-		{`{"state":"read_only","warnings":["the disks are full; delete files"]}`, "read only: the disks are full\n  to do: delete files"},
+			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1 on east-1 (10.0.0.1:1)"},
+		{`{"state":"no_master","warnings":["a node is starting"]}`, "warning: there is no master: a node is starting\n  to do: wait some seconds, and ask again"},
+		{`{"state":"no_master"}`, "critical: there is no master\n  to do: wait some seconds, and ask again"},
+		{`{"state":"degraded"}`, "warning: not all workers are well\n  helps: tiercel workers"},
+		{`{"state":"read_only","warnings":[{"severity":"critical","text":"all is full; delete files","command":"df"}]}`,
+			"critical: all is full\n  to do: delete files\n  helps: df"},
 	} {
 		cl := newCLI(t)
 		cl.server.Say("GET /cluster/status", said(c.status))

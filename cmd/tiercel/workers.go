@@ -317,7 +317,11 @@ func warningsNow(ctx context.Context, conn *tiercel.Client) []string {
 	if err != nil {
 		return nil
 	}
-	return s.Warnings
+	var texts []string
+	for _, w := range s.Warnings {
+		texts = append(texts, w.Text)
+	}
+	return texts
 }
 
 // fetch asks a server for one document, and returns it as a value and as the server sent it.

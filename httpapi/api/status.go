@@ -16,9 +16,9 @@ type ClusterStatus struct {
 	Archive        *StatusArchive     `json:"archive,omitempty"` // absent: there is none, or the master did not answer soon
 	License        *License           `json:"license"`           // null: not known; without its features
 	// Unchecked: no quorum was asked; this is what the node that answers last knew.
-	Unchecked bool     `json:"unchecked,omitempty"`
-	Warnings  []string `json:"warnings"` // "what is wrong; what to do"
-	Unknown   []string `json:"unknown"`
+	Unchecked bool      `json:"unchecked,omitempty"`
+	Warnings  []Warning `json:"warnings"` // the most severe first
+	Unknown   []string  `json:"unknown"`
 }
 
 // StatusMaster is the node that leads the cluster.
@@ -45,13 +45,16 @@ type StatusCapacity struct {
 	UsedBytes  int64                    `json:"used_bytes"`
 	FreeBytes  int64                    `json:"free_bytes"`
 	ByDiskType map[string]*DiskCapacity `json:"by_disk_type"` // by nvme, ssd, hdd
+	// ForecastFullAt is when the free bytes are used up at the growth of the last day; null: not known.
+	ForecastFullAt *Timestamp `json:"forecast_full_at"`
 }
 
 // DiskCapacity is the room on all disks of one type.
 type DiskCapacity struct {
-	TotalBytes int64 `json:"total_bytes"`
-	UsedBytes  int64 `json:"used_bytes"`
-	FreeBytes  int64 `json:"free_bytes"`
+	TotalBytes     int64      `json:"total_bytes"`
+	UsedBytes      int64      `json:"used_bytes"`
+	FreeBytes      int64      `json:"free_bytes"`
+	ForecastFullAt *Timestamp `json:"forecast_full_at"` // as in StatusCapacity
 }
 
 // StatusFiles sums up the files of all tenants.

@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/cluster/workers"
 	"tiercel/messages"
 )
@@ -115,7 +116,7 @@ func (c *Coordinator) onAsked(ctx *runtime.Context, m *messages.MasterReady) {
 func (c *Coordinator) capacity() []*messages.CapacityReport {
 	sums := c.Capacity()
 	if len(sums) > 0 {
-		sums[0].Notices = append(sums[0].Notices, c.wrongClocks...)
+		warning.AddTo(sums[0], warning.ClockWrong.Each(c.wrongClocks...))
 	}
 	return sums
 }

@@ -21,6 +21,7 @@ type Config struct {
 	Fork             string   // of the newest take-over, empty: none
 	Superseded       []uint64 // Raft ids that take-over left behind
 	Worker           *messages.WorkerRow
+	Election         *messages.Election // by which this node became master
 	// Paths, the same on every node.
 	LogPath        string
 	CatalogPath    string

@@ -72,6 +72,7 @@ func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 		cmd = &messages.Command{Kind: &messages.Command_MasterStarted{
 			MasterStarted: &messages.MasterStarted{Node: node, Term: c.cfg.Term, Generation: c.Cluster.Generation, Skip: 1 + ctx.Rand()%catalog.MaxSkip},
 		}}
+		cmd.GetMasterStarted().Election = c.cfg.Election
 	default:
 		return false
 	}

@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
 	"tiercel/cluster/shortage"
+	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
@@ -112,12 +113,12 @@ func (r *Repair) lacksWithout(node string) []string {
 		workers[i] = proto.CloneOf(workers[i])
 		workers[i].Draining = true
 	}
-	return shortage.New(r.lacks(), shortage.Of(r.cluster(), r.status.WorkerNodes, workers))
+	return shortage.New(r.lacks(), warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers)))
 }
 
 // lacks returns the cluster's current shortages.
 func (r *Repair) lacks() []string {
-	return shortage.Of(r.cluster(), r.status.WorkerNodes, r.status.Workers)
+	return warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, r.status.Workers))
 }
 
 func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainWorker) {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
+	"tiercel/messages"
 )
 
 // warnBefore is how long before a certificate expires the warnings start.
@@ -71,20 +73,31 @@ func (l *Live) Reload() error {
 }
 
 // Warnings reports a failed reload, a world-readable key, and a certificate near or past its expiry.
-func (l *Live) Warnings() []string {
-	var out []string
+func (l *Live) Warnings() (out []*messages.Warning) {
 	if p := l.problem.Load(); p != nil {
-		out = append(out, "the certificate files on disk cannot be used, and the ones read before are in force: "+*p)
+		out = append(out, warning.ReloadFailed.Newf(
+			"the certificate files on disk cannot be used, and the ones read before are in force: %s", *p))
 	}
 	if info, err := os.Stat(l.files.Key); err == nil && info.Mode().Perm()&0o004 != 0 {
-		out = append(out, fmt.Sprintf("anybody on this machine can read the key %s (%#o) and be this node with it; chmod o-r it", l.files.Key, info.Mode().Perm()))
+		out = append(out, warning.KeyReadable.With("FILE", l.files.Key).Newf(
+			"anybody on this machine can read the key %s (%#o) and be this node with it; chmod o-r it",
+			l.files.Key, info.Mode().Perm()))
 	}
-	leaf := l.current.Load().cert.Leaf
-	switch left := leaf.NotAfter.Sub(l.now()); {
-	case left <= 0:
-		out = append(out, fmt.Sprintf("the certificate of this node has expired at %s; replace %s and %s", leaf.NotAfter.UTC().Format(time.RFC3339), l.files.Cert, l.files.Key))
-	case left < warnBefore:
-		out = append(out, fmt.Sprintf("the certificate of this node expires at %s; replace %s and %s before", leaf.NotAfter.UTC().Format(time.RFC3339), l.files.Cert, l.files.Key))
+	ends := func(what string, end time.Time, files string) {
+		at := end.UTC().Format(time.RFC3339)
+		switch left := end.Sub(l.now()); {
+		case left <= 0:
+			out = append(out, warning.CertificateExpired.Newf(
+				"%s has expired at %s, and new connections fail; replace %s, which needs no restart", what, at, files))
+		case left < warnBefore:
+			out = append(out, warning.CertificateExpiring.Newf(
+				"%s expires at %s; replace %s, which needs no restart", what, at, files))
+		}
+	}
+	current := l.current.Load()
+	ends("its certificate", current.cert.Leaf.NotAfter, l.files.Cert+" and "+l.files.Key)
+	if end := current.authorityEnd; !end.IsZero() {
+		ends("the authority of its certificate", end, l.files.CA+" and the certificates of all nodes")
 	}
 	return out
 }

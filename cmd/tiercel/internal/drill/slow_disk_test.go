@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/httpapi/api"
 	"tiercel/internal/procs"
 )
 
@@ -36,13 +37,13 @@ func TestDisk_OneThatIsSlowIsNamedAndWritesGoOnWithoutIt(t *testing.T) {
 	named := func() bool {
 		d.slowly(load, time.Second)
 		var status struct {
-			Warnings []string
+			Warnings []api.Warning
 		}
 		if err := cluster.Get(cluster.Nodes[0], "/cluster/status", &status); err != nil {
 			return false
 		}
 		for _, w := range status.Warnings {
-			if strings.Contains(w, "is much slower than the others") {
+			if strings.Contains(w.Text, "is much slower than the others") {
 				return true
 			}
 		}

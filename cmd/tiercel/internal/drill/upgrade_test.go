@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/httpapi/api"
 	"tiercel/internal/procs"
 )
 
@@ -41,7 +42,7 @@ func buildReleased(t *testing.T) string {
 type stand struct {
 	Version  uint32 `json:"cluster_version"`
 	State    string
-	Warnings []string
+	Warnings []api.Warning
 }
 
 var anyVersion = http.Header{"If-Match": {"*"}}

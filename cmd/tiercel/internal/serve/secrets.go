@@ -136,20 +136,8 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()
 	}
-	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.secretWarnings
+	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
 	return cfg
-}
-
-// secretWarnings are for /cluster/status of this node.
-func (s *serving) secretWarnings() []string {
-	out := append(s.cfg.Warnings(), s.secrets.peers.Warnings()...)
-	if t := s.secrets.tokens; t != nil {
-		out = append(out, t.Warnings()...)
-	}
-	if c := s.secrets.certs; c != nil {
-		out = append(out, c.Warnings()...)
-	}
-	return append(out, s.secrets.audit.Warnings()...)
 }
 
 // closeSecrets ends the watches, then the audit log that they write to.

@@ -162,8 +162,8 @@ func (s *serving) open(ctx context.Context) error {
 		s.log.Warn("this node could not go on with its log", "notice", g.Notice())
 	}
 	s.openAudit()
-	for _, warning := range s.secretWarnings() { // also in the status, but operators read the log at a start
-		s.log.Warn("who may speak to this node", "reason", warning)
+	for _, w := range s.ownWarnings() { // also in the status, but operators read the log at a start
+		s.log.Warn("who may speak to this node", "reason", w.Text)
 	}
 	close(s.secretsRead)
 	id := s.data.Dir.Identity()
@@ -184,6 +184,7 @@ func (s *serving) open(ctx context.Context) error {
 	s.client = edge.New(edge.Config{
 		Asker: s.node.Edge(), Gateway: s.node.Local(actors.GatewayPath), Volumes: s.data.Volumes,
 		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.WorkerPath) },
+		Catalog: actors.Catalog(s.node), History: s.node.Local(actors.HistoryPath),
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 	})
@@ -222,13 +223,7 @@ func (s *serving) options() actors.Options {
 	opt.DiskBusy = diskUnder(sysBlock, s.cfg.DataDir).busy
 	opt.DefaultBudget = stepTimeout
 	opt.Announced = s.announced
-	opt.Notices = func() []string {
-		notices := s.node.OneWay()
-		if n := s.notices.Load(); n != nil {
-			notices = append(notices, *n...)
-		}
-		return notices
-	}
+	opt.Notices, opt.Traffic = s.watchWarnings(), s.http.TakeTraffic
 	opt.Worker = &messages.WorkerRow{
 		Address: s.node.Address(), DiskType: diskType(s.cfg), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),
 		Http: s.httpURL(s.node.Address()), Version: version.String(), Incarnation: s.data.Dir.Identity().Incarnation,

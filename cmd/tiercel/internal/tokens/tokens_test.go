@@ -41,10 +41,11 @@ tokens:
 	require.NoError(t, err)
 	entries := table.Entries()
 	require.Len(t, entries, 2)
-	assert.Equal(t, model.Principal{Name: "trainer", Role: model.RoleReadWrite, Tenant: "acme"}, entries[0].Principal())
+	assert.Equal(t, model.Principal{Name: "trainer", Role: model.RoleReadWrite, Tenant: "acme", Expires: entries[0].Expires},
+		entries[0].Principal())
 	assert.Equal(t, "2026-12-31T22:00:00Z", entries[0].Expires.UTC().Format(time.RFC3339))
 	assert.Equal(t, hash, entries[0].Hash.String())
-	assert.Equal(t, model.Principal{Name: "ops", Role: model.RoleAdmin}, entries[1].Principal())
+	assert.Equal(t, model.Principal{Name: "ops", Role: model.RoleAdmin, Expires: entries[1].Expires}, entries[1].Principal())
 	assert.Equal(t, "2028-02-03T00:00:00Z", entries[1].Expires.UTC().Format(time.RFC3339))
 
 	nobody, err := tokens.Read(write(t, "tokens: []\n"))

@@ -1,0 +1,40 @@
+package edge
+
+import (
+	"context"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Events returns a page of the cluster's events. Without a master it reads this node's catalog and reports unchecked:
+// the newest events may be missing then, but none is wrong, because a catalog applies only committed entries.
+func (c *Client) Events(ctx context.Context, q *messages.EventQuery) (_ *messages.EventPage, unchecked bool, _ error) {
+	const op = "read events"
+	question := &messages.ClusterStatus{Header: &messages.Header{}, OpenVolumesOnly: true, Events: q}
+	ready, why := c.Ready()
+	if ready {
+		r, err := consult[*messages.ClusterStatusReply](ctx, c, op, question)
+		return r.GetEvents(), r.GetUnchecked(), err
+	}
+	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Catalog, &messages.Lookup{
+		Header: &messages.Header{}, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: question}}},
+	})
+	if noActor(err) {
+		return nil, false, model.Errorf(model.CodeUnavailable, op, "%s", why)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	if r, _ := reply.(*messages.LookupReply); r.GetApplied() > 0 {
+		return r.Answers[0].GetStatus().GetEvents(), true, nil
+	}
+	return nil, false, model.Errorf(model.CodeNoMaster, op, "this node has no copy of the log, so ask a voter: %s", why)
+}
+
+// History returns this node's copy of the cluster's history.
+func (c *Client) History(ctx context.Context) (*messages.HistoryPoints, error) {
+	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.History, &messages.ReadHistory{Header: &messages.Header{}})
+	r, _ := reply.(*messages.ReadHistoryReply)
+	return r.GetPoints(), err
+}

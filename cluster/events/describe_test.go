@@ -1,0 +1,36 @@
+package events
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/settings"
+	"tiercel/messages"
+)
+
+func TestDescribe_EveryKindHasWords(t *testing.T) {
+	for kind := 1; kind < len(messages.EventRow_Kind_name); kind++ {
+		d := Describe(&messages.EventRow{Kind: messages.EventRow_Kind(kind), WorkerState: messages.WorkerState_LEFT})
+		assert.NotContains(t, []string{d.Kind, d.Severity, d.Text}, "", "kind %d", kind)
+		assert.NotContains(t, d.Text, "{")
+	}
+}
+
+func TestDescribe_NamesTheSettingsThatChanged(t *testing.T) {
+	next := settings.Defaults()
+	next.WarnUsedShare = 0.5
+	e := &messages.EventRow{Kind: messages.EventRow_SETTINGS_CHANGED, OldSettings: settings.Defaults(), NewSettings: next}
+	assert.Equal(t, "settings changed: disk.warn_used_share from 0.8 to 0.5", Describe(e).Text)
+}
+
+func TestRepeats_OneBadDiskIsOneEventAMinute(t *testing.T) {
+	damaged := func(worker string, seconds int64) *messages.EventRow {
+		return &messages.EventRow{Kind: messages.EventRow_COPY_DAMAGED, Worker: worker, AtUnixMs: 1000 * seconds}
+	}
+	assert.True(t, Repeats(damaged("a", 1), damaged("a", 60)))
+	assert.False(t, Repeats(damaged("a", 1), damaged("a", 61)))
+	assert.False(t, Repeats(damaged("a", 1), damaged("a", 0)), "the clock was set back")
+	assert.False(t, Repeats(damaged("a", 1), damaged("b", 2)))
+	assert.False(t, Repeats(nil, damaged("a", 1)))
+}

@@ -1,0 +1,38 @@
+package events
+
+import "tiercel/messages"
+
+const (
+	// Version is the first cluster version that records events.
+	Version = 4
+	// Kept is how many events the catalog keeps, the newest ones.
+	Kept = 2000
+	// MaxPage limits the events of one answer.
+	MaxPage = 1000
+
+	repeatWithinMs = 60_000
+)
+
+// Oldest returns the id of the oldest event that is kept, or 0 if there is none.
+func Oldest(newest uint64) uint64 {
+	if newest <= Kept {
+		return min(newest, 1)
+	}
+	return newest - Kept + 1
+}
+
+// Routine reports whether an event is the start or end of a compaction, of which a busy cluster has too many to keep.
+func Routine(e *messages.EventRow) bool {
+	return e.JobKind == messages.JobKind_COMPACTION &&
+		(e.Kind == messages.EventRow_JOB_STARTED || e.JobState == messages.JobState_DONE)
+}
+
+// Repeats reports whether next is the same failure as the last event, in one more volume. One bad disk would otherwise
+// push all other events out.
+func Repeats(last, next *messages.EventRow) bool {
+	if next.Kind != messages.EventRow_COPY_DAMAGED && next.Kind != messages.EventRow_CONTENT_LOST {
+		return false
+	}
+	apart := next.AtUnixMs - last.GetAtUnixMs()
+	return last.GetKind() == next.Kind && last.Worker == next.Worker && apart >= 0 && apart < repeatWithinMs
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/httpapi/api"
+)
+
+// eventsVerb is one run of 'tiercel events'.
+type eventsVerb struct {
+	a      *app
+	remote remote
+	follow bool
+	limit  int
+	after  uint64 // the flag, and then the newest event that was printed
+}
+
+func (a *app) eventsCommand() *command {
+	v := eventsVerb{a: a}
+	cmd := &command{
+		Use:   "events",
+		Short: "Show what happened to the cluster, and why",
+		Long: `Shows the newest events: elections, workers that failed or returned, jobs, the storm brake,
+damage, and changes of settings, licence and links. It answers without a master, too.
+
+--follow goes on until you interrupt it, also while nodes fail, and shows each event once.
+With --output json it prints a line for each event.`,
+		Example: "  tiercel events\n  tiercel events --follow\n  tiercel events --after 120 --output json",
+		Args:    wantArgs(0, 0, ""),
+		RunE:    func(c *command, _ []string) error { return v.run(c) },
+	}
+	flags := cmd.Flags()
+	flags.BoolVarP(&v.follow, "follow", "f", false, "go on, and show new events as they happen")
+	flags.IntVarP(&v.limit, "limit", "n", 50, "show at most `N` events; --follow begins with as many")
+	flags.Uint64Var(&v.after, "after", 0, "show the events after this `ID` instead of the newest; 0: from the oldest")
+	v.remote.addTo(flags)
+	return cmd
+}
+
+func (v *eventsVerb) run(c *command) error {
+	if v.limit < 1 || v.limit > tiercel.MaxEvents {
+		return &usageError{err: fmt.Errorf("--limit takes a number from 1 to %d", tiercel.MaxEvents)}
+	}
+	conn, err := v.a.connect(c, &v.remote)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	var list api.EventList
+	if c.Flags().Changed("after") {
+		list, err = conn.EventsAfter(c.Context(), v.after, v.limit)
+	} else {
+		list, err = conn.Events(c.Context(), v.limit)
+	}
+	switch {
+	case err != nil:
+		return err
+	case v.remote.output == "json" && !v.follow:
+		return v.a.printJSON(list)
+	case list.Unchecked:
+		v.a.complain("this node has no master, so newer events may be missing; 'tiercel status' says why")
+	case list.NewestID == 0:
+		v.a.complain("there are no events yet: they are recorded once all nodes are upgraded")
+	}
+	for _, e := range list.Events {
+		if err := v.print(e); err != nil {
+			return err
+		}
+	}
+	if v.follow {
+		if err := conn.FollowEvents(c.Context(), v.after, v.print); c.Context().Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *eventsVerb) print(e api.Event) error {
+	if v.after != 0 && e.ID > v.after+1 {
+		v.a.complain(fmt.Sprintf("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1))
+	}
+	v.after = e.ID
+	if v.remote.output == "json" {
+		return v.a.printJSON(e)
+	}
+	text := e.Text
+	if e.Cause != "" {
+		text += ": " + e.Cause
+	}
+	if e.WritesWaitedMs > 0 {
+		text += fmt.Sprintf("; writes waited about %s", time.Duration(e.WritesWaitedMs)*time.Millisecond)
+	}
+	_, err := fmt.Fprintf(v.a.stdout, "%5d  %s  %-8s  %s\n", e.ID, e.At, e.Severity, text)
+	return err
+}

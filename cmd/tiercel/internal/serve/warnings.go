@@ -1,0 +1,52 @@
+package serve
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tiercel/cluster/warning"
+	"tiercel/messages"
+)
+
+// ownWarnings returns what /cluster/status of this node says about the node, with or without a master.
+func (s *serving) ownWarnings() []*messages.Warning {
+	node := string(s.data.Dir.Identity().NodeID)
+	return append(warning.Unprotected.Each(s.cfg.Warnings()...), warning.OnNode(node, s.fileWarnings())...)
+}
+
+// fileWarnings returns the warnings about certificates, tokens, link secrets and the audit log. It may wait for a disk.
+func (s *serving) fileWarnings() []*messages.Warning {
+	out := warning.ReloadFailed.Each(s.secrets.peers.Warnings()...)
+	if t := s.secrets.tokens; t != nil {
+		out = append(out, warning.ReloadFailed.Each(t.Warnings()...)...)
+	}
+	if c := s.secrets.certs; c != nil {
+		out = append(out, c.Warnings()...)
+	}
+	return append(out, warning.AuditFailing.Each(s.secrets.audit.Warnings()...)...)
+}
+
+// watchWarnings returns the function from which the worker gets the warnings that it reports to the master. An actor
+// must not wait, so a goroutine looks at the files.
+func (s *serving) watchWarnings() func() []*messages.Warning {
+	var ofFiles atomic.Pointer[[]*messages.Warning]
+	ofFiles.Store(new(s.fileWarnings()))
+	s.secrets.watches.Go(func() {
+		for {
+			select {
+			case <-time.After(lookEvery):
+				ofFiles.Store(new(s.fileWarnings()))
+			case <-s.secrets.base.Done():
+				return
+			}
+		}
+	})
+	return func() []*messages.Warning {
+		out := slices.Concat(*ofFiles.Load(), warning.PeerUnreachable.Each(s.node.OneWay()...))
+		if redone := s.notices.Load(); redone != nil {
+			out = append(out, warning.ChangesRedone.Each(*redone...)...)
+		}
+		return out
+	}
+}
