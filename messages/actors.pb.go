@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How content stands that cannot be read, the worse the higher.
+// Why content cannot be read. A higher value is worse.
 type ContentState int32
 
 const (
@@ -624,10 +624,10 @@ type PutReply struct {
 	ReplicationFactor uint32         `protobuf:"varint,8,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"` // N, for the receipt's copies_wanted
 	InSync            []string       `protobuf:"bytes,10,rep,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`                                  // members that held it when it was acknowledged
 	CopiesWanted      uint32         `protobuf:"varint,11,opt,name=copies_wanted,json=copiesWanted,proto3" json:"copies_wanted,omitempty"`               // by the tier's row; 0: by the replication factor
-	// The result is that of an entry of the log before this request's: of an earlier
-	// request with the same Idempotency-Key, perhaps, whose content lies elsewhere.
+	// The result comes from an earlier log entry, for example that of a request with the same Idempotency-Key, whose
+	// content is stored elsewhere.
 	Earlier bool `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`
-	// Why no volumes are named: the version was "replaced" since, or where it is is "unknown".
+	// Why no volumes are named: the version was "replaced" since, or its location is "unknown".
 	Placement     string `protobuf:"bytes,13,opt,name=placement,proto3" json:"placement,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -754,9 +754,9 @@ func (x *PutReply) GetPlacement() string {
 	return ""
 }
 
-// Stores many whole small bodies: their Begin, Append and Commit travel together, so that
-// they cost each replica one group commit. Each has an outcome of its own; those of one
-// path take effect in the order they stand here. The headers of the items are not read.
+// Stores many whole small bodies: their Begin, Append and Commit travel together, so that they cost each replica one
+// group commit. Each item has its own outcome, and items with the same path take effect in order. The headers of the
+// items are not read.
 type PutBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -809,7 +809,7 @@ func (x *PutBatch) GetItems() []*Put {
 	return nil
 }
 
-// The outcomes, one for each item in its place, or one error for all: nothing was stored.
+// One outcome for each item, in order. If error is set, nothing was stored.
 type PutBatchReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2558,9 +2558,9 @@ type ClusterStatusReply struct {
 	ConfState     []byte                 `protobuf:"bytes,18,opt,name=conf_state,json=confState,proto3" json:"conf_state,omitempty"` // raftpb.ConfState at applied
 	Jobs          []*JobRow              `protobuf:"bytes,20,rep,name=jobs,proto3" json:"jobs,omitempty"`                            // that have not ended, and the newest that have
 	Tiers         []*TierUse             `protobuf:"bytes,21,rep,name=tiers,proto3" json:"tiers,omitempty"`
-	License       *LicenseInfo           `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"`                                     // of the edge, for people
+	License       *LicenseInfo           `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"`                                     // added by the edge, for display
 	ExpireAfterMs uint64                 `protobuf:"varint,61,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"` // pause before the master's next Expire; 0: none is needed
-	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that took a file from its path; the earlier ones are not remembered
+	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that removed a file from its path
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2853,7 +2853,7 @@ func (x *ReadHistoryReply) GetPoints() *HistoryPoints {
 	return nil
 }
 
-// What the files stored in a tier add up to.
+// Totals of the files in one tier.
 type TierUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tier          uint32                 `protobuf:"varint,1,opt,name=tier,proto3" json:"tier,omitempty"`
@@ -2984,10 +2984,10 @@ type BeginItem struct {
 	Reserved      bool                   `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"` // compaction, which frees space: it may use half of the reserve
 	Path          string                 `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                 // of the session: one put, or all parts of an upload
-	WriteBytes    uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`     // what the write needs up to this item, or in all if that is known
+	WriteBytes    uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`     // total size of the write if known, else the size up to this item
 	Upload        uint64                 `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`                              // id in the log of the upload that it belongs to; 0: not there yet
-	ReserveOnly   bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"` // no volume is wanted yet, only the room for write_bytes under the tenant's limit
-	Batch         uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                // items of one number (0: none) go to one volume, if one takes them all: one group commit
+	ReserveOnly   bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"` // only reserve write_bytes of the tenant's quota; grant no volume
+	Batch         uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                // items with the same nonzero number share a volume if possible, and so one group commit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3258,7 +3258,7 @@ func (x *BeginGrant) GetWrite() uint64 {
 	return 0
 }
 
-// Gateway -> coordinator: these writes ended without a command that says so.
+// Gateway -> coordinator: releases the reservations of writes that ended without a command.
 type ReleaseQuota struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -3483,9 +3483,8 @@ func (x *CommitOutcome) GetDropped() bool {
 	return false
 }
 
-// Master -> member actor of every node, on every change and once per master
-// heartbeat interval; the member hands it to its gateway. A gateway or member that
-// wants to hear sends an empty one to the coordinator.
+// Master -> member actor of every node, on every change and once per master heartbeat interval; the member hands it to
+// its gateway. An empty message requests the current announcement.
 type MasterReady struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Node            string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -3497,10 +3496,10 @@ type MasterReady struct {
 	Capacity        []*CapacityReport      `protobuf:"bytes,7,rep,name=capacity,proto3" json:"capacity,omitempty"`
 	Address         string                 `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"` // of the master
 	Peers           []*Peer                `protobuf:"bytes,9,rep,name=peers,proto3" json:"peers,omitempty"`     // that changed after roster_after; a node that lacks earlier changes asks another member
-	Roster          uint64                 `protobuf:"varint,10,opt,name=roster,proto3" json:"roster,omitempty"` // log index of the newest change of a peer; in a question: what the asker has
+	Roster          uint64                 `protobuf:"varint,10,opt,name=roster,proto3" json:"roster,omitempty"` // log index of the newest change of a peer; in a request, the newest that the sender has
 	RosterAfter     uint64                 `protobuf:"varint,11,opt,name=roster_after,json=rosterAfter,proto3" json:"roster_after,omitempty"`
 	Silent          []string               `protobuf:"bytes,12,rep,name=silent,proto3" json:"silent,omitempty"`
-	SilentWorkers   uint32                 `protobuf:"varint,13,opt,name=silent_workers,json=silentWorkers,proto3" json:"silent_workers,omitempty"` // whose reports of their disk are missing: the first 16, and how many
+	SilentWorkers   uint32                 `protobuf:"varint,13,opt,name=silent_workers,json=silentWorkers,proto3" json:"silent_workers,omitempty"` // overdue capacity reports: first 16, and the count
 	Incarnation     uint64                 `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                          // of the master: its address may be newer than what its row says
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -3640,7 +3639,7 @@ type Peer struct {
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	Incarnation   uint64                 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	RaftId        uint64                 `protobuf:"varint,4,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
-	ChangedAt     uint64                 `protobuf:"varint,5,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"` // WorkerRow.changed_at; 0: by hearsay
+	ChangedAt     uint64                 `protobuf:"varint,5,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"` // WorkerRow.changed_at; 0: not from the log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4364,8 +4363,8 @@ type VolumeReport struct {
 	Writable      bool                   `protobuf:"varint,7,opt,name=writable,proto3" json:"writable,omitempty"`   // an append of this generation would be taken, in the member's role
 	Fenced        bool                   `protobuf:"varint,8,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	Damage        string                 `protobuf:"bytes,9,opt,name=damage,proto3" json:"damage,omitempty"`
-	Stopped       bool                   `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`    // opened in this life of the worker and closed since: full or failed
-	Full          bool                   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`          // stopped in the ordinary way: the next volume goes on
+	Stopped       bool                   `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`    // was open since the worker started, and is now full or has failed
+	Full          bool                   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`          // stopped because it is full, not because of a failure
 	Suspect       string                 `protobuf:"bytes,12,opt,name=suspect,proto3" json:"suspect,omitempty"`     // the member that made it stop, empty: none
 	Followers     []*FollowerLag         `protobuf:"bytes,13,rep,name=followers,proto3" json:"followers,omitempty"` // on the primary
 	Sealed        bool                   `protobuf:"varint,14,opt,name=sealed,proto3" json:"sealed,omitempty"`
@@ -4569,7 +4568,7 @@ func (x *FollowerLag) GetWatermark() uint64 {
 	return 0
 }
 
-// What a worker says of its disk with each heartbeat. The option worker_field shows a field to users.
+// A worker's report of its disk, sent with each heartbeat. The option worker_field shows a field to users.
 type CapacityReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -4578,25 +4577,25 @@ type CapacityReport struct {
 	FreeBytes     uint64                 `protobuf:"varint,4,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	DiskType      string                 `protobuf:"bytes,5,opt,name=disk_type,json=diskType,proto3" json:"disk_type,omitempty"`
 	AcceptsWrites bool                   `protobuf:"varint,6,opt,name=accepts_writes,json=acceptsWrites,proto3" json:"accepts_writes,omitempty"`
-	// Above the reserve: what new content may take until the next report.
+	// Space above the reserve that new content may use until the next report.
 	WritableBytes  uint64   `protobuf:"varint,7,opt,name=writable_bytes,json=writableBytes,proto3" json:"writable_bytes,omitempty"`
 	Volumes        uint64   `protobuf:"varint,8,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	IoLoad         float64  `protobuf:"fixed64,9,opt,name=io_load,json=ioLoad,proto3" json:"io_load,omitempty"` // 0..1: share of the last interval in which the disk was busy
 	IoLoadKnown    bool     `protobuf:"varint,10,opt,name=io_load_known,json=ioLoadKnown,proto3" json:"io_load_known,omitempty"`
-	Failing        string   `protobuf:"bytes,11,opt,name=failing,proto3" json:"failing,omitempty"` // why the disk takes nothing new: it failed; empty: it did not
+	Failing        string   `protobuf:"bytes,11,opt,name=failing,proto3" json:"failing,omitempty"` // why the disk counts as failing; empty if it is healthy
 	DamagedVolumes uint64   `protobuf:"varint,12,opt,name=damaged_volumes,json=damagedVolumes,proto3" json:"damaged_volumes,omitempty"`
-	BeyondWarning  []string `protobuf:"bytes,13,rep,name=beyond_warning,json=beyondWarning,proto3" json:"beyond_warning,omitempty"` // of a sum over workers: those whose disk is used beyond the warning share; 16 at most
-	FullDisks      []string `protobuf:"bytes,15,rep,name=full_disks,json=fullDisks,proto3" json:"full_disks,omitempty"`             // of a sum over workers: whose disk takes nothing new for want of space; 16 at most
-	FailingDisks   []string `protobuf:"bytes,14,rep,name=failing_disks,json=failingDisks,proto3" json:"failing_disks,omitempty"`    // of a sum over workers: whose disk takes nothing new, and why; 16 at most
+	BeyondWarning  []string `protobuf:"bytes,13,rep,name=beyond_warning,json=beyondWarning,proto3" json:"beyond_warning,omitempty"` // in a sum: up to 16 workers whose disk is above the warning share
+	FullDisks      []string `protobuf:"bytes,15,rep,name=full_disks,json=fullDisks,proto3" json:"full_disks,omitempty"`             // in a sum: up to 16 workers whose disk is full
+	FailingDisks   []string `protobuf:"bytes,14,rep,name=failing_disks,json=failingDisks,proto3" json:"failing_disks,omitempty"`    // in a sum: up to 16 workers whose disk is failing, with the cause
 	// The file system under the data directory: workers that name the same one share its space.
 	// Empty: not known. Its sizes are without the worker's own limit (--capacity).
 	FileSystem              string     `protobuf:"bytes,16,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`
 	FileSystemTotalBytes    uint64     `protobuf:"varint,17,opt,name=file_system_total_bytes,json=fileSystemTotalBytes,proto3" json:"file_system_total_bytes,omitempty"`
 	FileSystemWritableBytes uint64     `protobuf:"varint,18,opt,name=file_system_writable_bytes,json=fileSystemWritableBytes,proto3" json:"file_system_writable_bytes,omitempty"`
 	Notices                 []string   `protobuf:"bytes,40,rep,name=notices,proto3" json:"notices,omitempty"`                          // the texts of warnings, for programs before cluster version 4
-	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                        // what operators should know about this node, or about the nodes of a sum; 16 at most
-	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"` // that the disk takes to make a small write durable; 0: not known
-	SlowDisks               []string   `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`     // of a sum over workers: whose disk is much slower than the others, and how slow; 16 at most
+	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                        // up to 16 messages for operators about this node, or about the nodes of a sum
+	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"` // time to make a small write durable; 0: not known
+	SlowDisks               []string   `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`     // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
 }
@@ -4830,7 +4829,7 @@ func (x *SlowDisks) GetNodes() []string {
 	return nil
 }
 
-// Membership -> coordinator: what people should know of the nodes' clocks.
+// Membership -> coordinator: warnings about the nodes' clocks.
 type WrongClocks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Warnings      []string               `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -5046,8 +5045,7 @@ func (x *OpenVolumeReply) GetNode() string {
 	return ""
 }
 
-// From now on no append of this generation lands on this copy; answers how long it
-// is. Durable before the answer.
+// Durably blocks further appends of this generation to this copy. The reply has the copy's length.
 type FenceVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -5208,12 +5206,11 @@ func (x *FenceVolumeReply) GetReplicaGen() uint64 {
 	return 0
 }
 
-// Brings a member's copy of a sealed volume to its row: makes it where there is none,
-// takes one of an older replica_gen over, cuts what lies beyond sealed_end, fetches what
-// is missing from the sources, in order of preference, and answers with the digest of the
-// whole. A copy that has its full length and another digest is set aside and made anew
-// (replace says that it is known to be damaged). Idempotent; a copy of a newer
-// replica_gen is left alone (conflict). Bytes are asked of the master (repair) before they are fetched.
+// Makes a member's copy of a sealed volume match its row. The worker creates the copy, or adopts one of an older
+// replica_gen. It cuts off bytes beyond sealed_end, fetches missing bytes from the sources in order, and replies with
+// the digest. A full-length copy with a wrong digest is set aside and fetched again; replace means that the copy is
+// known to be damaged. The order is idempotent. A copy of a newer replica_gen is left alone (conflict). For a job, the
+// worker requests bandwidth from repair before each fetch.
 type SettleVolume struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Header          *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -5607,8 +5604,8 @@ func (x *ReadVolumeReply) GetError() *Error {
 	return nil
 }
 
-// Worker -> repair, on the master's node: may these bytes of a job be fetched now? The answer comes when
-// the cluster's limit and the job's allow it; a paused or ended job is refused.
+// Worker -> repair, on the master's node: requests bandwidth for a job. The answer comes when the cluster's limit and
+// the job's allow it; a paused or cancelled job is refused.
 type AskBandwidth struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -5984,7 +5981,7 @@ func (x *CopyDamaged) GetCause() string {
 	return ""
 }
 
-// Compaction -> repair: a piece of a file can be read from no copy. Told with each pass.
+// Compaction -> repair: no copy can provide an extent of this file. Sent in each pass.
 type FileUnread struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -6106,8 +6103,8 @@ func (x *CheckCopy) GetCause() string {
 	return ""
 }
 
-// Reads a whole sealed copy, because another one is to go. The answer comes when it is
-// read. corrupt: it is not what was sealed; conflict: there is no such sealed copy.
+// Verifies a whole sealed copy before another copy is dropped, and replies when done. corrupt: it does not match its
+// seal; conflict: there is no such sealed copy.
 type VerifyCopy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -6260,14 +6257,14 @@ func (x *VerifyCopyReply) GetError() *Error {
 	return nil
 }
 
-// Checks every sealed copy of a worker against its digest, for a job; the answer comes
-// at once and says how far it is. Asking again is how repair follows it.
+// Checks every sealed copy of a worker against its digest, for a job. The reply comes at once with the progress, and
+// repair polls by repeating the order.
 type ScrubCopies struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Header         *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Job            uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
 	BytesPerSecond uint64                 `protobuf:"varint,3,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	Pause          bool                   `protobuf:"varint,4,opt,name=pause,proto3" json:"pause,omitempty"` // rest, until the job is ordered without it or another one is
+	Pause          bool                   `protobuf:"varint,4,opt,name=pause,proto3" json:"pause,omitempty"` // pause until the next order without this flag
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -6722,7 +6719,7 @@ func (x *VolumeStopped) GetSuspect() string {
 	return ""
 }
 
-// A starting node to anyone it knows; a node that has no cluster yet asks to be taken in.
+// Sent by a starting node to every address it knows. From a node without a cluster it is a request to join.
 type Greet struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Header            *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`                        // with the newest epoch that the node knows
@@ -6856,7 +6853,7 @@ type GreetReply struct {
 	Fork            string                 `protobuf:"bytes,5,opt,name=fork,proto3" json:"fork,omitempty"`
 	Node            string                 `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	Address         string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`
-	Incarnation     uint64                 `protobuf:"varint,8,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of who answers
+	Incarnation     uint64                 `protobuf:"varint,8,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of the replying node
 	Peers           []*Peer                `protobuf:"bytes,9,rep,name=peers,proto3" json:"peers,omitempty"`
 	Master          string                 `protobuf:"bytes,10,opt,name=master,proto3" json:"master,omitempty"`
 	EpochGeneration uint64                 `protobuf:"varint,11,opt,name=epoch_generation,json=epochGeneration,proto3" json:"epoch_generation,omitempty"`
@@ -7003,7 +7000,7 @@ func (x *GreetReply) GetBoot() uint64 {
 	return 0
 }
 
-// Is this process (boot) the one that uses the identity? Asked before a newcomer gets it.
+// Asks which process runs at an address. It is sent before another process may take over a node's identity.
 type AreYouThere struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -7261,8 +7258,8 @@ func (x *AskFoundingReply) GetLicense() *LicenseRow {
 	return nil
 }
 
-// Discovery -> member: rpc addresses of nodes that registered under the cluster's
-// name. Where to ask, nothing more: they may be dead, or of another cluster.
+// Discovery -> member: rpc addresses of nodes that registered under the cluster's name. They are only hints: the nodes
+// may be dead, or of another cluster.
 type DiscoveredPeers struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Addresses     []string               `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
@@ -7476,7 +7473,7 @@ func (x *Heartbeat) GetClockUnixMs() int64 {
 	return 0
 }
 
-// Membership -> coordinator: the median way from a worker to its peers and back.
+// Membership -> coordinator: the median round-trip time from a worker to its peers.
 type WorkerLatency struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -8724,7 +8721,7 @@ type StartJobReply struct {
 	PlanItems       uint64                 `protobuf:"varint,6,opt,name=plan_items,json=planItems,proto3" json:"plan_items,omitempty"` // of all; plan holds the first 1000
 	Blockers        []string               `protobuf:"bytes,7,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	EstimateSeconds float64                `protobuf:"fixed64,8,opt,name=estimate_seconds,json=estimateSeconds,proto3" json:"estimate_seconds,omitempty"` // 0: not known
-	Warnings        []string               `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`                                        // what the cluster cannot give then (cluster/shortage)
+	Warnings        []string               `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`                                        // the resulting shortages (cluster/shortage)
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -9145,7 +9142,7 @@ type JobInfo struct {
 	Row            *JobRow                `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
 	EtaSeconds     float64                `protobuf:"fixed64,2,opt,name=eta_seconds,json=etaSeconds,proto3" json:"eta_seconds,omitempty"` // 0: not known
 	Moves          []*PlannedMove         `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
-	BytesPerSecond float64                `protobuf:"fixed64,4,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"` // under way; lately
+	BytesPerSecond float64                `protobuf:"fixed64,4,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"` // moves in progress; recent rate
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -9496,7 +9493,7 @@ func (x *TierReplication) GetFollowers() []*FollowerLag {
 	return nil
 }
 
-// Where would this go? Answered by the coordinator's view of the workers.
+// Asks the coordinator where a write would be placed, and why.
 type ExplainPlacement struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -9956,7 +9953,7 @@ type ChangeClusterReply struct {
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Cluster       *ClusterRow            `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Job           uint64                 `protobuf:"varint,4,opt,name=job,proto3" json:"job,omitempty"`          // job: that the change has brought about
-	Warnings      []string               `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"` // what the cluster cannot give then (cluster/shortage)
+	Warnings      []string               `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"` // the resulting shortages (cluster/shortage)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10031,7 +10028,7 @@ type ListQuotas struct {
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"` // only this one
 	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
-	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"` // a page of those behind a name; 0: as many as there may be
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"` // page of the tenants after this name; limit 0: the default
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10510,7 +10507,7 @@ func (x *VerifyQuotasReply) GetDifferences() []*UsageDifference {
 	return nil
 }
 
-// What a tenant's row counts, and what its files come to.
+// A tenant's usage according to its row (counted) and to the sum of its files (found).
 type UsageDifference struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -10692,8 +10689,8 @@ func (x *DescribeReservedReply) GetReservedBytes() []int64 {
 	return nil
 }
 
-// Coordinator -> catalog, inside a Lookup: how writes stand to their tenants' limits,
-// and which of these sessions and uploads are gone.
+// Coordinator -> catalog, inside a Lookup: asks for the limit and usage of each write's tenant, and which of these
+// sessions and uploads are gone.
 type QuotaStand struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -10847,7 +10844,7 @@ type QuotaStandReply struct {
 	Staged        []*StagedUpload        `protobuf:"bytes,5,rep,name=staged,proto3" json:"staged,omitempty"`
 	GoneSessions  []uint64               `protobuf:"varint,6,rep,packed,name=gone_sessions,json=goneSessions,proto3" json:"gone_sessions,omitempty"`
 	GoneUploads   []uint64               `protobuf:"varint,7,rep,packed,name=gone_uploads,json=goneUploads,proto3" json:"gone_uploads,omitempty"`
-	All           bool                   `protobuf:"varint,8,opt,name=all,proto3" json:"all,omitempty"` // limited and staged hold all
+	All           bool                   `protobuf:"varint,8,opt,name=all,proto3" json:"all,omitempty"` // limited and staged are complete
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11263,8 +11260,7 @@ func (x *NamedTenant) GetRow() *TenantRow {
 	return nil
 }
 
-// Quotas -> catalog, inside a Lookup: adds up the next rows of files; what is written
-// meanwhile is taken into account.
+// Quotas -> catalog, inside a Lookup: adds up the next rows of files; concurrent writes are taken into account.
 type SurveyUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -11881,8 +11877,8 @@ func (x *CommandsApplied) GetApplied() uint64 {
 	return 0
 }
 
-// Where the catalog stands, and the newest verified snapshot with its term and
-// voters (raftpb.ConfState); snapshot 0: this node has never held the log.
+// The catalog's applied index, and the newest verified snapshot with its term and voters (raftpb.ConfState); snapshot
+// 0: this node has never held the log.
 type CatalogLoaded struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Applied       uint64                 `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
@@ -12185,7 +12181,7 @@ func (x *LeadershipChanged) GetElection() *Election {
 	return nil
 }
 
-// Log <-> log: what Raft says, raftpb.Message each; below every size limit.
+// Log <-> log: a batch of encoded raftpb.Message, small enough for one Envelope.
 type RaftMessages struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId  string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -12205,7 +12201,7 @@ type RaftMessages struct {
 	Remembered    uint64 `protobuf:"varint,14,opt,name=remembered,proto3" json:"remembered,omitempty"`                           // newest committed entry that the receiver itself has reported to the sender
 	Last          uint64 `protobuf:"varint,16,opt,name=last,proto3" json:"last,omitempty"`
 	LastTerm      uint64 `protobuf:"varint,17,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // newest entry of the sender's log; 0: none, or of an older program
-	Leaving       bool   `protobuf:"varint,18,opt,name=leaving,proto3" json:"leaving,omitempty"`                   // the sender's log is not what it was: it gives it up when the leader can spare it
+	Leaving       bool   `protobuf:"varint,18,opt,name=leaving,proto3" json:"leaving,omitempty"`                   // the sender's log has lost entries; it gives the log up when the leader can spare it
 	Alone         bool   `protobuf:"varint,19,opt,name=alone,proto3" json:"alone,omitempty"`                       // the only voter asks its standby for what its log lacks, before it leads; also in the answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12794,7 +12790,7 @@ type SnapshotInstalled struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	ReplacedFrom  uint64                 `protobuf:"varint,20,opt,name=replaced_from,json=replacedFrom,proto3" json:"replaced_from,omitempty"` // the master's log went on from here without what is committed on this node; 0: it did not
+	ReplacedFrom  uint64                 `protobuf:"varint,20,opt,name=replaced_from,json=replacedFrom,proto3" json:"replaced_from,omitempty"` // index from which the master's log contradicts entries committed here; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13952,8 +13948,8 @@ func (*LookupAnswer_FindAffected) isLookupAnswer_Kind() {}
 
 func (*LookupAnswer_Link) isLookupAnswer_Kind() {}
 
-// Compaction -> catalog, inside a Lookup: what files and uploads name in these
-// volumes, a page at a time: next of one page is after of the next; empty: the end.
+// Compaction -> catalog, inside a Lookup: one page of the extents that files and uploads have in these volumes. Pass
+// the reply's next as after; an empty next is the end.
 type FindExtents struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -14090,7 +14086,7 @@ func (x *FindExtentsReply) GetNext() string {
 	return ""
 }
 
-// One extent and what names it: a version of a file, or an upload.
+// One extent and its owner: a version of a file, or an upload.
 type NamedExtent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -14175,8 +14171,8 @@ func (x *NamedExtent) GetExtent() *Extent {
 	return nil
 }
 
-// Edge -> gateway: the rows of these volumes as a quorum sees them. One that is
-// missing in the answer was dropped: whoever read from it resolves its version again.
+// Edge -> gateway: the rows of these volumes as a quorum sees them. A volume that is missing from the reply was
+// dropped, and the reader must look up its file again.
 type DescribeVolumes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -14305,10 +14301,9 @@ func (x *DescribeVolumesReply) GetAway() []string {
 	return nil
 }
 
-// Edge -> gateway -> catalog, inside a Lookup: the files with content that cannot be
-// read, in order of tenant and path, a page at a time: next of one page is after of the
-// next; empty: the end. A page looks at about `rows` rows, so it may name no file and
-// yet not be the last one.
+// Edge -> gateway -> catalog, inside a Lookup: the files with content that cannot be read, in order of tenant and path,
+// a page at a time. Pass the reply's next as after; an empty next is the end. A page scans about `rows` rows, so it may
+// name no file and yet not be the last one.
 type FindAffected struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -14561,7 +14556,7 @@ func (x *AffectedFile) GetOld() bool {
 	return false
 }
 
-// What a licence allows, as it stands at a moment.
+// What the licence currently allows.
 type LicenseInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Level         string                 `protobuf:"bytes,1,opt,name=level,proto3" json:"level,omitempty"`                              // in force

@@ -101,7 +101,7 @@ func (x *JournalSegment) GetEntries() []*LogEntry {
 	return nil
 }
 
-// Archive -> log: applied entries from an index on, about so many bytes.
+// Archive -> log: applied entries from an index on, limited to about `bytes`.
 type ReadLog struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -162,13 +162,13 @@ func (x *ReadLog) GetBytes() uint64 {
 	return 0
 }
 
-// not_found: the first of them is in a snapshot already.
+// not_found: the first entry was already truncated from the log.
 type ReadLogReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Entries       []*LogEntry            `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
-	Applied       uint64                 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"` // what there is to read ends here
+	Applied       uint64                 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"` // the last index that can be read
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,8 +277,7 @@ func (x *WantSnapshot) GetHeader() *Header {
 	return nil
 }
 
-// Archive -> coordinator: everything that matters up to here is in the journal. The
-// other way round: the coordinator waits until it is.
+// Archive -> coordinator: the archive is complete up to index. Coordinator -> archive: please archive up to index soon.
 type JournalCovers struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -513,7 +512,7 @@ type DescribeArchiveReply struct {
 	CheckpointIndex  uint64                 `protobuf:"varint,3,opt,name=checkpoint_index,json=checkpointIndex,proto3" json:"checkpoint_index,omitempty"`
 	CheckpointUnixMs int64                  `protobuf:"varint,4,opt,name=checkpoint_unix_ms,json=checkpointUnixMs,proto3" json:"checkpoint_unix_ms,omitempty"`
 	CheckpointBytes  uint64                 `protobuf:"varint,5,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // 0: none yet
-	JournalIndex     uint64                 `protobuf:"varint,6,opt,name=journal_index,json=journalIndex,proto3" json:"journal_index,omitempty"`          // everything that matters up to here is in checkpoint and journal
+	JournalIndex     uint64                 `protobuf:"varint,6,opt,name=journal_index,json=journalIndex,proto3" json:"journal_index,omitempty"`          // checkpoint and journal are complete up to this index
 	Applied          uint64                 `protobuf:"varint,7,opt,name=applied,proto3" json:"applied,omitempty"`
 	LagMs            int64                  `protobuf:"varint,8,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                // age of the oldest change that is in neither; 0: none
 	IntervalMs       int64                  `protobuf:"varint,9,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"` // between two pieces of the journal
@@ -630,11 +629,11 @@ func (x *DescribeArchiveReply) GetStoredBytes() uint64 {
 	return 0
 }
 
-// What a node remembers of a part of the log that the cluster went on without, beside the content of
-// the files that were committed in it (actors/recovery giveup.go). It says what that part has removed.
+// Describes a part of the log that this node had and the cluster has lost. It is stored beside the files that were
+// committed in that part (actors/recovery giveup.go), and shows which files that part removed.
 type LostPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`              // log index from which the cluster's log is another one
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`              // log index from which the cluster's log differs
 	Committed     uint64                 `protobuf:"varint,2,opt,name=committed,proto3" json:"committed,omitempty"`    // entries up to here are known to be committed
 	Cluster       *ClusterRow            `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`         // as of committed
 	Paths         []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`    // hashes of the tenant and path of every file that was there, ascending

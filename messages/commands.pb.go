@@ -81,7 +81,7 @@ func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
 
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Who asked, so that the proposer finds the result again. Not part of the state.
+	// Identifies the proposal, so that its result reaches the proposer. Not part of the state.
 	Origin   string `protobuf:"bytes,1,opt,name=origin,proto3" json:"origin,omitempty"`      // node
 	Proposal uint64 `protobuf:"varint,2,opt,name=proposal,proto3" json:"proposal,omitempty"` // unique per origin node and incarnation; 0: nobody waits
 	// Retry protection (docs/design.md "Retries"); 0: the command is idempotent by itself.
@@ -1529,9 +1529,9 @@ func (x *MoveFile) GetOverwrite() bool {
 	return false
 }
 
-// Makes a file of the content of others of its tenant, in their order, without copying anything. They are
-// gone then. One of them may be the file itself, which so gets other attributes. If the source in its conditions is
-// the record of a multipart upload, that is removed, too (from version 3 on).
+// Concatenates files of one tenant into a new file without copying content, and removes the parts. One part may be the
+// file itself, which is a way to change its attributes. If the source in the conditions is the record of a multipart
+// upload, that is removed too (from version 3 on).
 type ComposeFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -1931,9 +1931,8 @@ func (x *StageExtents) GetExtents() []*Extent {
 	return nil
 }
 
-// An upload of the command's session: by its id, or, by who never heard that, by the
-// sequence of the command that began it. That must be below low water, so that it
-// cannot begin the upload any more.
+// Aborts an upload of the command's session. A sender that never learned the upload's id gives the sequence of the
+// command that began it. That sequence must not be above low_water, so that it can no longer begin the upload.
 type AbortUpload struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Upload        uint64                 `protobuf:"varint,1,opt,name=upload,proto3" json:"upload,omitempty"`
@@ -2314,7 +2313,7 @@ type MasterStarted struct {
 	Node       string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Term       uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Generation uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Random: so many numbers of volumes and replica generations are left out before this master gives any.
+	// Random: how many volume ids and replica generations this master skips before it assigns any.
 	Skip          uint64    `protobuf:"varint,4,opt,name=skip,proto3" json:"skip,omitempty"`
 	Election      *Election `protobuf:"bytes,5,opt,name=election,proto3" json:"election,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2386,8 +2385,8 @@ func (x *MasterStarted) GetElection() *Election {
 	return nil
 }
 
-// A transition of a worker's health, judged by the master. Compare-and-set on
-// from; refused (conflict) when the row is elsewhere.
+// A transition of a worker's health, judged by the master. Compare-and-set on from; refused (conflict) when the row has
+// another state.
 type ChangeWorkerState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -2604,8 +2603,8 @@ func (x *VerifyMember) GetDigest() []byte {
 	return nil
 }
 
-// An operator wants a node to be master, and to stay it until it fails or another node
-// becomes master for another reason. Empty: the best candidate leads, as by itself.
+// Keeps the node that an operator has promoted as master, until it fails or another node becomes master for another
+// reason. An empty node restores the default: the best candidate leads.
 type KeepMaster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -2740,9 +2739,8 @@ func (x *SetStormBrake) GetBrake() *StormBrake {
 	return nil
 }
 
-// First entry after a manual take-over: the generation grows, the fork id is new.
-// Workers whose Raft id is among the superseded have left: they held the log of the
-// generation before, and what they return with is set aside.
+// First entry after a manual take-over: the generation grows, the fork id is new. Workers whose Raft id is among the
+// superseded have left: they held the log of the generation before, and their data is set aside if they return.
 type RaiseGeneration struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -2918,11 +2916,10 @@ func (x *MemberRef) GetReplicaGen() uint64 {
 	return 0
 }
 
-// Compare-and-set on the members of a sealed or retiring volume: refused (conflict,
-// members_changed) unless they are exactly those of expect. What is added begins
-// unverified under a replica generation of its own, which the result's id has; a node
-// that is a member already is refused. What is removed must leave enough verified
-// copies (cluster/catalog enoughCopies): never the last.
+// Compare-and-set on the members of a sealed or retiring volume: refused (conflict, members_changed) unless they are
+// exactly those of expect. An added member starts unverified with a new replica generation, which is returned as the
+// result's id. Adding an existing member is refused. A removal must leave enough verified copies (cluster/catalog
+// enoughCopies), and never removes the last.
 type ChangeMembers struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -3015,8 +3012,8 @@ func (x *ChangeMembers) GetCause() string {
 	return ""
 }
 
-// A member's copy is not what was sealed; it is no member to read or copy from, until
-// VerifyMember. Compare-and-set on generation and replica_gen.
+// Marks a member's copy as damaged. It is no source for other copies until VerifyMember. Compare-and-set on generation
+// and replica_gen.
 type MarkDamaged struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -3093,7 +3090,7 @@ func (x *MarkDamaged) GetCause() string {
 	return ""
 }
 
-// From now on no commit may name a sealed volume; what it holds is moved elsewhere.
+// Starts the compaction of a sealed volume: no later commit may refer to it, and its content is moved elsewhere.
 type RetireVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -3154,9 +3151,8 @@ func (x *RetireVolume) GetCause() string {
 	return ""
 }
 
-// Names the same bytes elsewhere: each old extent, which must lie in a retiring
-// volume, becomes the new one. Compare-and-set on (path, version, position, old extent);
-// the version of the file stays.
+// Records the new location of moved content: each old extent, which must lie in a retiring volume, becomes the new one.
+// Compare-and-set on (path, version, position, old extent); the version of the file stays.
 type MoveExtents struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -3293,7 +3289,7 @@ func (x *ExtentMove) GetTo() *Extent {
 	return nil
 }
 
-// Takes a retiring volume out of the catalog; refused (conflict) while anything names it.
+// Takes a retiring volume out of the catalog; refused (conflict) while any extent refers to it.
 type DropVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -3672,9 +3668,8 @@ func (x *SetDraining) GetCause() string {
 	return ""
 }
 
-// Replaces the settings; refused (precondition) unless if_version is their version; 0: whatever it is.
-// auto_rebalance_asked: whoever asked for the change named that setting, and as true; one
-// that was true before and is not named asks for nothing.
+// Replaces the settings. Refused (precondition) unless if_version is 0 or their current version. auto_rebalance_asked
+// is set if the request explicitly turned that setting on, rather than leaving it on.
 type SetSettings struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Settings           *Settings              `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -3735,9 +3730,8 @@ func (x *SetSettings) GetAutoRebalanceAsked() bool {
 	return false
 }
 
-// Replaces the row of a tier. copies_asked, disk_asked: whoever asked for the change named
-// more than one copy, or a kind of disk; what the row had before and nobody names asks for
-// nothing.
+// Replaces the row of a tier. copies_asked and disk_asked are set if the request explicitly named more than one copy or
+// a disk type, rather than keeping the row's values.
 type SetTier struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tier          *TierRow               `protobuf:"bytes,1,opt,name=tier,proto3" json:"tier,omitempty"`
@@ -3798,8 +3792,8 @@ func (x *SetTier) GetDiskAsked() bool {
 	return false
 }
 
-// The only member of a sealed volume is here again and its intact copy is shorter than
-// what was committed: the rest is lost, which is logged, and the volume ends there.
+// Shortens a sealed volume whose only member has returned with fewer intact bytes than were committed. The missing
+// range is recorded as lost.
 type TruncateVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -3876,11 +3870,9 @@ func (x *TruncateVolume) GetEnd() uint64 {
 	return 0
 }
 
-// Installs a licence, in place of the present one. at is what time the proposer, who has
-// verified it, has. Refused when it has expired by then, or by the highest time the log
-// has seen, unless it was issued after all that were ever installed: then its issuer's
-// word tells the time anew. if_newer: one that was not issued after the present one
-// changes nothing.
+// Replaces the licence with one that the proposer has verified. at_unix_ms is the proposer's time. A licence that has
+// expired by that time, or by the highest time the log has seen, is refused. A licence issued after all earlier ones
+// resets that highest time. With if_newer, a licence that was not issued after the current one changes nothing.
 type SetLicense struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	License       *LicenseRow            `protobuf:"bytes,1,opt,name=license,proto3" json:"license,omitempty"`
@@ -3941,7 +3933,7 @@ func (x *SetLicense) GetIfNewer() bool {
 	return false
 }
 
-// Tells the log what time most clocks of the cluster have. A licence that ends by then has expired.
+// Records the time on which most clocks of the cluster agree. A licence that ends by then has expired.
 type NoteLicenseTime struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AtUnixMs      int64                  `protobuf:"varint,1,opt,name=at_unix_ms,json=atUnixMs,proto3" json:"at_unix_ms,omitempty"`
@@ -3986,8 +3978,8 @@ func (x *NoteLicenseTime) GetAtUnixMs() int64 {
 	return 0
 }
 
-// Limits what the files of a tenant may count, from this entry on. Below what they
-// count already nothing is taken away: only what raises it is refused.
+// Sets a tenant's limit from this entry on. A limit below the current usage deletes nothing; it only refuses commands
+// that raise the usage.
 type SetQuota struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -4040,7 +4032,7 @@ func (x *SetQuota) GetLimitBytes() int64 {
 	return 0
 }
 
-// Takes a tenant's limit away; none is no error.
+// Removes a tenant's limit. It succeeds if there is none.
 type RemoveQuota struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -4085,11 +4077,11 @@ func (x *RemoveQuota) GetTenant() string {
 	return ""
 }
 
-// First command of a catalog that was restored or recovered: the generation grows, and
-// every counter jumps, so that no volume, replica generation or version that the life
-// before may have given is given again. Raft ids are forgotten: the log is a new one.
+// First command of a catalog that was restored or recovered: the generation grows, and every counter jumps, so that no
+// volume, replica generation or version from before the recovery is reused. Raft ids are forgotten: the log is a new
+// one.
 //
-// founder is the node that the new life begins with.
+// founder is the first node of the new generation.
 type RecoverCatalog struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -4158,12 +4150,10 @@ func (x *RecoverCatalog) GetFounder() string {
 	return ""
 }
 
-// A copy from before a recovery is here, which the recovered rows do not name (so): it
-// becomes a member, unverified until it was compared. Refused for a replica
-// generation that was given since.
+// Makes a copy from before a recovery a member of its volume, if the recovered row does not list it or lists an older
+// state of it. The member starts unverified. Refused for a replica generation that was assigned since.
 //
-// copy_generation, if it is higher, is that of the only copy of a volume that was
-// reopened since: the row follows it.
+// If the volume's only copy was reopened after the recovered state, copy_generation is higher and the row adopts it.
 type AdoptCopy struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Volume         uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -4240,8 +4230,8 @@ func (x *AdoptCopy) GetCopyGeneration() uint64 {
 	return 0
 }
 
-// A volume that was made after the recovered state: sealed at end, its copies unverified.
-// Of an open volume with one member, whose generation was raised since, the row follows.
+// Adds a volume that was created after the recovered state: sealed at end, with unverified copies. For a known open
+// volume with one member that was reopened since, it updates the row's generation.
 type AdoptVolume struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Volume          uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`

@@ -900,7 +900,7 @@ type LinkSite struct {
 	Generation      uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Origin          uint64                 `protobuf:"fixed64,3,opt,name=origin,proto3" json:"origin,omitempty"`
 	NowUnixMs       int64                  `protobuf:"varint,4,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`
-	SentUntilUnixMs int64                  `protobuf:"varint,5,opt,name=sent_until_unix_ms,json=sentUntilUnixMs,proto3" json:"sent_until_unix_ms,omitempty"` // nothing older is pending; 0: something that a walk found is
+	SentUntilUnixMs int64                  `protobuf:"varint,5,opt,name=sent_until_unix_ms,json=sentUntilUnixMs,proto3" json:"sent_until_unix_ms,omitempty"` // no older change is pending; 0 while paths found by a walk are pending
 	Queues          []*LinkBacklog         `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
 	Changes         uint64                 `protobuf:"varint,7,opt,name=changes,proto3" json:"changes,omitempty"`
 	Conflicts       uint64                 `protobuf:"varint,8,opt,name=conflicts,proto3" json:"conflicts,omitempty"` // losing versions that it keeps, counted up to 10,000; only in a query of STATE

@@ -412,7 +412,7 @@ type FileRow struct {
 	ReplacedStamp uint64     `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
 	AgesFromMs    uint64     `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`     // on the clock of ExpiryRow; of old versions and of the files of multipart uploads
 	LinkStamp     *LinkStamp `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`           // empty: no link has seen this version
-	ChargedBytes  uint64     `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // what it counts for its tenant, if that is not size_bytes (Settings.quota_counts_copies)
+	ChargedBytes  uint64     `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -722,11 +722,11 @@ type VolumeMember struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,2,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"` // from the log; stored beside the file
 	Verified      bool                   `protobuf:"varint,3,opt,name=verified,proto3" json:"verified,omitempty"`
-	Fenced        bool                   `protobuf:"varint,4,opt,name=fenced,proto3" json:"fenced,omitempty"`                        // the seal says what it held then
+	Fenced        bool                   `protobuf:"varint,4,opt,name=fenced,proto3" json:"fenced,omitempty"`                        // fenced_end is known from the seal
 	FencedEnd     uint64                 `protobuf:"varint,5,opt,name=fenced_end,json=fencedEnd,proto3" json:"fenced_end,omitempty"` // intact and durable at the seal
 	Damaged       bool                   `protobuf:"varint,6,opt,name=damaged,proto3" json:"damaged,omitempty"`                      // its copy was found damaged; a good one replaces it, never the other way round
-	Job           uint64                 `protobuf:"varint,7,opt,name=job,proto3" json:"job,omitempty"`                              // that brought it here, until what it replaces is gone; 0: none
-	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`                           // why it came later, and by which scores; empty: since the volume was made
+	Job           uint64                 `protobuf:"varint,7,opt,name=job,proto3" json:"job,omitempty"`                              // the job that added this member, until the copy it replaces is gone; 0: none
+	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`                           // why it was added, with the scores; empty for an original member
 	DamagedAt     uint64                 `protobuf:"varint,9,opt,name=damaged_at,json=damagedAt,proto3" json:"damaged_at,omitempty"` // log index at which it was last found damaged, 0: never
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1059,7 +1059,7 @@ type TenantRow struct {
 	Limited              bool                   `protobuf:"varint,4,opt,name=limited,proto3" json:"limited,omitempty"` // limit_bytes holds only if true
 	IdempotencyKeys      uint64                 `protobuf:"varint,5,opt,name=idempotency_keys,json=idempotencyKeys,proto3" json:"idempotency_keys,omitempty"`
 	VersionClock         *VersionClock          `protobuf:"bytes,6,opt,name=version_clock,json=versionClock,proto3" json:"version_clock,omitempty"`                               // empty: it never had versioning
-	UsedWhenLimitedBytes int64                  `protobuf:"varint,51,opt,name=used_when_limited_bytes,json=usedWhenLimitedBytes,proto3" json:"used_when_limited_bytes,omitempty"` // when the limit was set: usage is never above it and the limit
+	UsedWhenLimitedBytes int64                  `protobuf:"varint,51,opt,name=used_when_limited_bytes,json=usedWhenLimitedBytes,proto3" json:"used_when_limited_bytes,omitempty"` // usage when the limit was set; usage never exceeds both this and the limit
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -1688,10 +1688,10 @@ type WorkerRow struct {
 	RegisteredAt      uint64                 `protobuf:"varint,11,opt,name=registered_at,json=registeredAt,proto3" json:"registered_at,omitempty"`                  // log index of the first registration
 	MaxClusterVersion uint64                 `protobuf:"varint,12,opt,name=max_cluster_version,json=maxClusterVersion,proto3" json:"max_cluster_version,omitempty"` // what the node's binary understands
 	ChangedAt         uint64                 `protobuf:"varint,13,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`                           // log index of the newest change of address, incarnation or raft_id
-	Draining          bool                   `protobuf:"varint,14,opt,name=draining,proto3" json:"draining,omitempty"`                                              // it gets nothing new, and what it holds goes elsewhere
+	Draining          bool                   `protobuf:"varint,14,opt,name=draining,proto3" json:"draining,omitempty"`                                              // it gets no new data, and its copies are moved away
 	// URL of the node's HTTP interface, as clients reach it; empty: not known.
 	Http          string `protobuf:"bytes,16,opt,name=http,proto3" json:"http,omitempty"`
-	DcAsked       string `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"` // label of its newest start that waits, because the licence is for one datacenter; empty: dc is that
+	DcAsked       string `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"` // datacenter label of its newest start, if the licence does not allow that label yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1944,14 +1944,14 @@ type ClusterRow struct {
 	Failover                 bool                   `protobuf:"varint,16,opt,name=failover,proto3" json:"failover,omitempty"` // voters may be more than one, where the licence has failover
 	Settings                 *Settings              `protobuf:"bytes,17,opt,name=settings,proto3" json:"settings,omitempty"`
 	License                  *LicenseRow            `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"` // empty: none was ever installed, which is the level free
-	// Set by a recovery. Volumes whose number lies in one of these ranges and that no row
-	// names hold what the recovered state does not know of: they are set aside, never
-	// deleted. Copies of a lower replica generation may be members that it does not know of.
+	// Set by a recovery. A volume without a row whose id is in set_aside holds data that is newer than the recovered
+	// state. It is set aside, never deleted. A copy with a replica generation below adopt_below may be a forgotten
+	// member.
 	SetAside   []*VolumeRange `protobuf:"bytes,65,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
 	AdoptBelow uint64         `protobuf:"varint,66,opt,name=adopt_below,json=adoptBelow,proto3" json:"adopt_below,omitempty"`
 	KeptMaster string         `protobuf:"bytes,68,opt,name=kept_master,json=keptMaster,proto3" json:"kept_master,omitempty"` // promoted by an operator; empty once another node is master
-	// The newest masters, oldest first, 64 at most. Whoever knows a committed entry of an earlier
-	// term at or above one of these indexes knows of a log that this one has replaced.
+	// The newest masters, oldest first, 64 at most. A committed entry of an earlier term at or above one of these indexes
+	// belongs to a log that this one has replaced.
 	TermStarts []*TermStart `protobuf:"bytes,90,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`
 	// Replica generations that this log has left out, in ascending order, 256 ranges at most. A copy that
 	// has one of them was made by a master whose part of the log is lost: it is never deleted.
@@ -2203,8 +2203,8 @@ func (x *TermStart) GetIndex() uint64 {
 	return 0
 }
 
-// The licence of the cluster: facts that whoever proposed it has verified. No signature
-// is kept and none is checked in apply. Times are those of the signed text, except seen.
+// The licence of the cluster, as verified by the proposer. No signature is kept and none is checked in apply. Times are
+// those of the signed text, except seen.
 type LicenseRow struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Id                 string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2214,15 +2214,15 @@ type LicenseRow struct {
 	ExpiresUnixMs      int64                  `protobuf:"varint,5,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
 	MaxWorkers         uint64                 `protobuf:"varint,6,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"`    // a limit of its own, below the level's; 0: the level's
 	Key                string                 `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`                                     // fingerprint of the public key
-	Development        bool                   `protobuf:"varint,8,opt,name=development,proto3" json:"development,omitempty"`                    // signed with the key that everybody has
+	Development        bool                   `protobuf:"varint,8,opt,name=development,proto3" json:"development,omitempty"`                    // signed with the public development key
 	InstalledAt        uint64                 `protobuf:"varint,9,opt,name=installed_at,json=installedAt,proto3" json:"installed_at,omitempty"` // log index
 	InstalledUnixMs    int64                  `protobuf:"varint,10,opt,name=installed_unix_ms,json=installedUnixMs,proto3" json:"installed_unix_ms,omitempty"`
-	Expired            bool                   `protobuf:"varint,11,opt,name=expired,proto3" json:"expired,omitempty"`                                                     // by the log's word; taken back only when a leap of the clocks was wrong
-	SeenUnixMs         int64                  `protobuf:"varint,12,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`                           // highest time that a command about licences has brought
+	Expired            bool                   `protobuf:"varint,11,opt,name=expired,proto3" json:"expired,omitempty"`                                                     // set by a log command; cleared only if a clock jump turns out to be wrong
+	SeenUnixMs         int64                  `protobuf:"varint,12,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`                           // highest time in any licence command
 	NewestIssuedUnixMs int64                  `protobuf:"varint,13,opt,name=newest_issued_unix_ms,json=newestIssuedUnixMs,proto3" json:"newest_issued_unix_ms,omitempty"` // of all that were ever installed
 	Cluster            string                 `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"`                                                      // id of the only cluster it is for; empty: any
-	// The newest leap of the time that the log saw: a machine was off, or a clock was wrong.
-	// While it is fresh, clocks that go back to after leapt_from take it back. 0: none.
+	// The latest forward jump of the time in the log, caused by downtime or by a wrong clock. A recent jump is undone if
+	// the clocks return to a time after leapt_from. 0: none.
 	LeaptFromUnixMs int64 `protobuf:"varint,15,opt,name=leapt_from_unix_ms,json=leaptFromUnixMs,proto3" json:"leapt_from_unix_ms,omitempty"`
 	LeaptToUnixMs   int64 `protobuf:"varint,16,opt,name=leapt_to_unix_ms,json=leaptToUnixMs,proto3" json:"leapt_to_unix_ms,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -2626,7 +2626,7 @@ type JobRow struct {
 	DoneItems       uint64                 `protobuf:"varint,15,opt,name=done_items,json=doneItems,proto3" json:"done_items,omitempty"` // copies, volumes or files, by kind
 	Blockers        []string               `protobuf:"bytes,16,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	Quarantined     []*JobQuarantine       `protobuf:"bytes,17,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
-	BytesPerSecond  uint64                 `protobuf:"varint,18,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"` // of its own, below the cluster's; 0: none
+	BytesPerSecond  uint64                 `protobuf:"varint,18,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"` // the job's own limit, in addition to the cluster's; 0: none
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2925,7 +2925,7 @@ type TierRow struct {
 	Copies         uint32                 `protobuf:"varint,4,opt,name=copies,proto3" json:"copies,omitempty"`                                      // wanted; 0: by the replication factor (cluster/tier Copies)
 	MinCopies      uint32                 `protobuf:"varint,5,opt,name=min_copies,json=minCopies,proto3" json:"min_copies,omitempty"`               // below which writes are refused; 0: the tier's default
 	DiskPreference string                 `protobuf:"bytes,6,opt,name=disk_preference,json=diskPreference,proto3" json:"disk_preference,omitempty"` // nvme, ssd, hdd, any; empty: the tier's default
-	ChangedUnixMs  int64                  `protobuf:"varint,7,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"` // by SetTier; 0: it is as it was
+	ChangedUnixMs  int64                  `protobuf:"varint,7,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"` // by SetTier; 0: never changed
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }

@@ -48,9 +48,9 @@ type batching struct {
 	group    group               // being read
 	class    int                 // of the last group's buffer, up to pieceClass
 	underWay []*group            // being stored, the oldest first
-	items    int                 // of those
-	bytes    int64               // of those
-	paths    map[string]struct{} // of those
+	items    int                 // in underWay
+	bytes    int64               // in underWay
+	paths    map[string]struct{} // in underWay
 	answered int
 }
 
@@ -75,10 +75,10 @@ type groupOutcome struct {
 }
 
 const (
-	// firstItems and firstBytes are worth a group of their own while the gateway has nothing to do.
+	// A group is sent at firstItems or firstBytes if no other group is under way.
 	firstItems, firstBytes = 32, 128 << 10
-	// pieceItems and pieceBytes are worth one while others are under way: every group costs its own messages, and may cost
-	// its own syncs.
+	// While other groups are under way, a group is sent at pieceItems or pieceBytes, because every group costs its own
+	// messages and may cost its own syncs.
 	pieceItems, pieceBytes = 256, 512 << 10
 	pieceClass             = 2 // of buffers with pieceBytes
 )

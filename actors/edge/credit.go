@@ -25,7 +25,7 @@ type bodyCredit struct {
 // Crowded reports whether a body has been waiting for memory for more than a few seconds.
 func (c *Client) Crowded() bool { return c.credit.starved.Load() > 0 }
 
-// BodyMemory returns the bytes that bodies hold, and those that they may hold.
+// BodyMemory returns the bytes that bodies hold, and their limit.
 func (c *Client) BodyMemory() (held, limit int64) { return c.credit.Use() }
 
 func newCredit(bytes int64) *bodyCredit {

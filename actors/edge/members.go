@@ -89,7 +89,7 @@ func (h *holders) wasSilent(node string) {
 	h.silent[node] = silentReads
 }
 
-// stripeBytes of an extent are read from one member, the next ones from the next member.
+// stripeBytes is how much of an extent is read from one member before the next member is used.
 const stripeBytes = 1 << 20
 
 // order returns the order in which a read that begins at byte from of an extent asks the nodes.

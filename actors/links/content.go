@@ -42,7 +42,7 @@ func (s *Service) read(ctx context.Context, ref *messages.LinkRef, pieces []*mes
 	for n, i := range at {
 		p, now := pieces[i], page.Entries[n]
 		p = &messages.LinkPiece{Entry: p.Entry, Part: p.Part, Offset: p.Offset, Length: p.Length}
-		if !reuse && !p.Part && now.Row != nil && now.Stamp != nil { // or a file that changes all the time would never arrive
+		if !reuse && !p.Part && now.Row != nil && now.Stamp != nil { // send the newest, or a busy file never arrives
 			p.Entry, p.Offset, p.Length = link.Portable(now), 0, now.Row.SizeBytes
 		}
 		if err := r.fill(ctx, p, now.Row); err != nil {

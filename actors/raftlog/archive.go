@@ -58,7 +58,7 @@ func (l *Log) onWantSnapshot(ctx *runtime.Context, m *messages.WantSnapshot) {
 	l.maybeSnapshot(ctx)
 }
 
-// answerWaiters tells all who wait for a snapshot that it was taken, or failed.
+// answerWaiters tells all actors that wait for a snapshot that it was taken, or failed.
 func (l *Log) answerWaiters(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	askers := l.snapshotWaiters
 	l.snapshotWaiters = nil

@@ -183,8 +183,8 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 	}
 }
 
-// learnFrom takes over what another member knows of the log. It returns false if this node must not act on the
-// message's content, because its own log has lost entries.
+// learnFrom records what another member knows of the log. It returns false if this node must not act on the message's
+// content, because its own log has lost entries.
 func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	w := logconf.Word{
 		Term: m.Term, Committed: logconf.Position{Term: m.CommittedTerm, Index: m.Committed}, Confirmed: m.Confirmed, Remembered: m.Remembered,

@@ -82,7 +82,7 @@ func (c *Coordinator) announce(ctx *runtime.Context) {
 	m := c.announcement(ctx, c.announced[0], maxAnnouncedPeers)
 	own := m
 	if m.RosterAfter != c.announced[0] {
-		own = c.announcement(ctx, c.announced[0], math.MaxInt) // the other members ask this one for what they lack
+		own = c.announcement(ctx, c.announced[0], math.MaxInt) // other members fetch missing changes from this one
 	}
 	ctx.Request(ctx.Runtime().Local(c.cfg.MemberPath), own)
 	for _, p := range c.roster.All() {
