@@ -11,6 +11,7 @@ DATA     ?= ./tiercel-data
 # Public key of licences, in base64; `tiercel license keygen` makes a pair. Without one
 # the program takes development licences, and no others.
 LICENSE_KEY ?=
+STAMP    := -X tiercel/internal/version.Version=$(VERSION) -X tiercel/internal/version.LicenseKey=$(LICENSE_KEY)
 FUZZTIME ?= 30s
 SPECTRAL := 6.16.3
 # Simulation: SEEDS worlds, the first from SEED.
@@ -40,7 +41,7 @@ run: build
 	./bin/tiercel server --data-dir $(DATA)
 
 build:
-	CGO_ENABLED=0 go build -trimpath -ldflags "-X tiercel/internal/version.Version=$(VERSION) -X tiercel/internal/version.LicenseKey=$(LICENSE_KEY)" -o bin/tiercel ./cmd/tiercel
+	CGO_ENABLED=0 go build -trimpath -ldflags "$(STAMP)" -o bin/tiercel ./cmd/tiercel
 
 DRILLS := ./cmd/tiercel/internal/drill
 
@@ -176,6 +177,33 @@ s3-conformance:
 		"$$(go -C .ci/s3 list -f '{{.Dir}}' github.com/minio/minio-go/v7)/functional_tests.go" >bin/.minio/main.go
 	go -C .ci/s3 build -o ../../bin/s3-minio-functional ../../bin/.minio/main.go && rm -r bin/.minio
 	go test -count=1 -timeout 60m -tags conformance -run TestConformance -v $(DRILLS)
+
+# Packages and container images, in bin/dist. ARCH is amd64, arm64 or both.
+HOST_ARCH   := $(shell go env GOHOSTARCH)
+ARCH        ?= $(HOST_ARCH)
+MAINTAINER  ?= $(shell git log -1 --format='%an <%ae>')
+COMMIT_TIME ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
+.PHONY: packages image-push packages-test FORCE
+
+bin/linux-%/tiercel: FORCE
+	CGO_ENABLED=0 GOOS=linux GOARCH=$* go build -trimpath -ldflags "-s -w $(STAMP)" -o $@ ./cmd/tiercel
+
+packages: build $(ARCH:%=bin/linux-%/tiercel)
+	rm -rf bin/dist
+	go -C deploy/packages run . -dir ../../bin/dist -version "$(VERSION)" -time $(COMMIT_TIME) \
+		-maintainer "$(MAINTAINER)" -native ../../bin/tiercel $(ARCH:%=../../bin/linux-%/tiercel)
+	@ls -1sh bin/dist
+
+image-push:
+	go -C deploy/packages run . -dir ../../bin/dist -push "$(or $(IMAGE),$(error set IMAGE=REGISTRY/NAME:TAG))"
+
+packages-test: bin/linux-$(HOST_ARCH)/tiercel
+	@for tool in lintian rpm shellcheck systemd-analyze curl; do \
+		command -v $$tool >/dev/null || { echo "packages: NOT RUN, they need $$tool"; exit 0; }; \
+	done; \
+	skip=; deploy/packages/testdata/sandbox.sh "$(CURDIR)/bin" true 2>/dev/null || { skip=TestAsRoot; \
+		echo "installing the packages and running the image: NOT RUN, they need root, unshare, ip and overlayfs"; }; \
+	PROGRAM=../../$< go -C deploy/packages test -vet=all -count=1 -timeout 20m -skip "$$skip" .
 
 bench: build
 	go run ./bench suite

@@ -72,6 +72,7 @@ var layers = []layer{
 		dir: "cmd", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency", "internal/metrics", "internal/traces", "cmd"},
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
+	{dir: "deploy/packages", outside: anyModule},
 	{dir: "bench/master", may: allActors, outside: anyModule}, // it runs the master's actors in simulation
 	{dir: "bench", may: []string{"bench", "internal/version", "internal/latency", "internal/procs"}, outside: anyModule, never: frameless},
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"}, outside: anyModule},

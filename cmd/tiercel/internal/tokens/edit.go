@@ -3,12 +3,14 @@ package tokens
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/sys/unix"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
@@ -179,7 +181,7 @@ func replace(path string, text []byte, mode os.FileMode) error {
 	if err != nil {
 		return err
 	}
-	err = f.Chmod(mode)
+	err = errors.Join(keepOwner(f, path), f.Chmod(mode))
 	if err == nil {
 		_, err = f.Write(text)
 	}
@@ -193,6 +195,24 @@ func replace(path string, text []byte, mode os.FileMode) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return syncDir(filepath.Dir(path))
+}
+
+// keepOwner gives f the owner and group of the file that it replaces. Otherwise a node that runs as its own user
+// could not read the file after root has edited it, and would go on accepting a revoked token.
+func keepOwner(f *os.File, replaced string) error {
+	var old unix.Stat_t
+	switch err := unix.Stat(replaced, &old); {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	err := f.Chown(int(old.Uid), int(old.Gid))
+	groupCanRead := old.Mode&0o040 != 0
+	if err != nil && (int(old.Uid) != os.Geteuid() || groupCanRead) {
+		return fmt.Errorf("it would lose its owner or group; edit it as root: %w", err)
+	}
+	return nil
 }
 
 // syncDir makes the new name durable: a token that was revoked stays so after a crash.

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log"
+	"net/http/httptest"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/validate"
+	"github.com/stretchr/testify/require"
+)
+
+func TestPush_ARegistryServesEveryArchitectureUnderOneTag(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	defer server.Close()
+	tag, err := name.NewTag(server.Listener.Addr().String() + "/tiercel:v1")
+	require.NoError(t, err)
+	require.ErrorContains(t, push(t.TempDir(), "tiercel:v1"), "REGISTRY/NAME:TAG", "there is no default registry")
+	require.ErrorContains(t, push(t.TempDir(), tag.String()), "holds no image")
+
+	require.NoError(t, push(tinyRelease(t), tag.String()))
+	for _, arch := range []string{"amd64", "arm64"} {
+		image, err := remote.Image(tag, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
+		require.NoError(t, err)
+		require.NoError(t, validate.Image(image))
+		config, err := image.ConfigFile()
+		require.NoError(t, err)
+		require.Equal(t, arch, config.Architecture)
+	}
+}
+
+func TestAsRoot_TheImageRunsFromItsUnpackedLayers(t *testing.T) {
+	t.Parallel()
+	tag, err := name.NewTag("tiercel:v1.0.0")
+	require.NoError(t, err)
+	image, err := tarball.ImageFromPath(only(t, built.dir, "*"+imageSuffix), &tag)
+	require.NoError(t, err)
+	root := t.TempDir()
+	run(t, "chmod", "755", root)
+	unpack := command(t, "tar", "-x", "--numeric-owner", "-C", root)
+	unpack.Stdin = mutate.Extract(image)
+	require.NoError(t, unpack.Run())
+	require.Equal(t, root+"/usr/bin/tiercel\n", run(t, "find", root, "-type", "f", "-perm", "/111"))
+
+	file, err := image.ConfigFile()
+	require.NoError(t, err)
+	config := file.Config
+	require.Equal(t, "65532:65532", config.User)
+	inImage := func(args ...string) *exec.Cmd {
+		cmd := command(t, config.Entrypoint[0], slices.Concat(config.Entrypoint[1:], args)...)
+		cmd.Env, cmd.Dir, cmd.Stderr = config.Env, "/", t.Output()
+		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: 65532, Gid: 65532}}
+		return cmd
+	}
+
+	node := inImage(append(config.Cmd, "--http=127.0.0.1:0", "--rpc=127.0.0.1:0", "--s3=off")...)
+	node.SysProcAttr.Cloneflags = syscall.CLONE_NEWPID // in a container the node is process 1
+	stdout, err := node.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, node.Start())
+	t.Cleanup(func() { _ = node.Wait() })
+	var address string
+	_, err = fmt.Fscanf(bufio.NewReader(stdout), "ready http=%s", &address)
+	require.NoError(t, err)
+
+	put := inImage("put", "--server", "http://"+address, "-", "/models/a")
+	put.Stdin = strings.NewReader("weights")
+	require.NoError(t, put.Run())
+	content, err := inImage("get", "--server", "http://"+address, "/models/a", "-").Output()
+	require.NoError(t, err)
+	require.Equal(t, "weights", string(content))
+	require.FileExists(t, root+"/var/lib/tiercel/node.yaml")
+	require.NoError(t, node.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, node.Wait())
+}

@@ -1,0 +1,14 @@
+#!/bin/sh
+# Stops the node before a removal, but not before an upgrade. For a removal dpkg passes "remove" and rpm passes 0.
+set -e
+
+case $1 in
+remove | 0)
+	if [ -d /run/systemd/system ]; then
+		systemctl stop tiercel.service
+	fi
+	if command -v systemctl >/dev/null; then
+		systemctl --no-reload disable tiercel.service || true
+	fi
+	;;
+esac

@@ -1,0 +1,7 @@
+# Settings of this node. 'tiercel config example' explains all of them; 'systemctl restart tiercel' applies changes.
+#
+# Without "join", the first start founds a store of one node that only this machine can reach.
+# For a cluster, follow /usr/share/doc/tiercel/operations/install.md BEFORE the first start.
+
+# Another directory must also be made writable for the service: see 'systemctl cat tiercel'.
+data-dir: /var/lib/tiercel
