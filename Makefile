@@ -56,7 +56,7 @@ planted:
 
 # What is quick comes first. Drills are real processes and run one at a time. They wait much, so the fresh seeds run
 # beside them, at the lowest priority.
-ci: openapi golangci test python race-if-possible s3-clients
+ci: openapi golangci test python race-if-possible packages-test s3-clients
 	@nice -n 19 $(MAKE) --no-print-directory sim-fresh >bin/sim-fresh.log 2>&1 & seeds=$$!; \
 		$(MAKE) --no-print-directory drills; drills=$$?; \
 		wait $$seeds; seeds=$$?; cat bin/sim-fresh.log; [ $$drills = 0 ] && [ $$seeds = 0 ]
