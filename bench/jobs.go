@@ -53,7 +53,11 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 	if err := errors.Join(b.compare("snapshot", b.besideSnapshot), b.job("scrub")); err != nil {
 		return err
 	}
-	if _, err := b.cluster.Add(); err != nil {
+	empty, err := b.cluster.Add()
+	if err != nil {
+		return err
+	}
+	if err := empty.WaitReady(procs.Patience); err != nil {
 		return err
 	}
 	return b.job("rebalance")

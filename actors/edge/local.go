@@ -73,9 +73,11 @@ func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, other
 	if !others {
 		return read(dst)
 	}
-	silent := model.Errorf(model.CodeUnavailable, "read", "the disk of %s does not answer", c.cfg.Node)
+	silent := func() error {
+		return model.Errorf(model.CodeUnavailable, "read", "the disk of %s does not answer", c.cfg.Node)
+	}
 	if c.local.hangs(time.Now()) {
-		return dst, silent
+		return dst, silent()
 	}
 	type result struct {
 		piece *[]byte
@@ -105,6 +107,6 @@ func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, other
 		return out, r.err
 	case <-timer.C:
 		close(givenUp)
-		return dst, silent
+		return dst, silent()
 	}
 }
