@@ -2,10 +2,7 @@
 // actors over a live runtime and over a simulated one. Each sub-package is one
 // actor family that knows the others only by the paths it is given here.
 //
-//	node
-//	├── log · catalog · worker (└── volume/<id>.<generation>) · gateway
-//	└── master (only while this node leads; one tree per epoch)
-//	    └── coordinator
+// ARCHITECTURE.md shows the tree.
 //
 // Read first: tree.go, then data.go (what must be on disk before the first actor).
 package actors

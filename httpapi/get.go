@@ -37,7 +37,7 @@ func (c *call) getFile() error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
+	ctx, cancel := c.sharedContext(&c.s.gets, c.s.cfg.RequestTimeout)
 	defer cancel()
 	if wantReceipt {
 		return c.getReceipt(ctx, tenant, path, version)

@@ -15,7 +15,7 @@ func (c *call) putFile() error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.context(c.putTime(req.Size))
+	ctx, cancel := c.putContext(req.Size)
 	defer cancel()
 	if err := cond.resolveDate(ctx, c.s.gw, req.Tenant, req.Path); err != nil {
 		return err

@@ -32,6 +32,8 @@ type Server struct {
 	routes    []*route
 	malformed *routeMetrics // requests that never reached a route
 
+	gets, smallPuts sharedTimeout
+
 	base     context.Context // of every request; ended when Shutdown gives up
 	cancel   context.CancelFunc
 	idPrefix string

@@ -68,12 +68,9 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch, bytes int) {
 		Items: make([]*messages.AppendItem, len(b.items)),
 	}
 	for i := range b.items {
-		r := &b.items[i].record
-		m.Items[i] = &messages.AppendItem{
-			Tenant: r.Tenant, Path: r.Path, Session: r.Session, Sequence: r.Sequence, Part: r.Part, Parts: r.Parts, Body: r.Body,
-		}
+		m.Items[i] = b.items[i].item
 	}
-	m.End = m.Offset + volume.RecordsBytes(recordsOf(b.items))
+	m.End = m.Offset + b.fileBytes
 	b.end = m.End
 	for _, f := range v.followers {
 		f.sent = m.End
@@ -82,14 +79,6 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch, bytes int) {
 		ctx.RequestBulk(f.pid, m)
 	}
 	v.showLag()
-}
-
-func recordsOf(items []pendingAppend) []volume.Record {
-	out := make([]volume.Record, len(items))
-	for i := range items {
-		out[i] = items[i].record
-	}
-	return out
 }
 
 func (v *Volume) checkSoon(ctx *runtime.Context) {

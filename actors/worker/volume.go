@@ -58,18 +58,18 @@ type Volume struct {
 type pendingAppend struct {
 	from    *actor.PID
 	request uint64
-	item    uint64
-	record  volume.Record
+	item    *messages.AppendItem
 }
 
 // batch is one group commit in progress.
 type batch struct {
-	items  []pendingAppend
-	placed []volume.Placed
-	end    uint64
-	since  time.Time
-	done   bool // the local write has finished
-	err    error
+	items     []pendingAppend
+	fileBytes uint64 // of the records, with their headers
+	placed    []volume.Placed
+	end       uint64
+	since     time.Time
+	done      bool // the local write has finished
+	err       error
 }
 
 // appended is the result of one group commit on the local disk.
@@ -136,7 +136,7 @@ func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 	from, request := ctx.Sender(), m.Header.GetRequest()
 	for _, it := range m.Items {
 		v.pendingBytes += len(it.Body)
-		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it.Item, record: recordOf(it)})
+		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it})
 	}
 	v.flush(ctx)
 }
@@ -176,11 +176,15 @@ func (v *Volume) flush(ctx *runtime.Context) {
 		return
 	}
 	n, bytes := 0, 0
-	for n < len(v.pending) && (n == 0 || bytes+len(v.pending[n].record.Body) <= maxBatchBytes) {
-		bytes += len(v.pending[n].record.Body)
+	for n < len(v.pending) && (n == 0 || bytes+len(v.pending[n].item.Body) <= maxBatchBytes) {
+		bytes += len(v.pending[n].item.Body)
 		n++
 	}
-	b := &batch{items: v.pending[:n:n], since: ctx.Now()}
+	records := make([]volume.Record, n)
+	for i := range records {
+		records[i] = recordOf(v.pending[i].item)
+	}
+	b := &batch{items: v.pending[:n:n], fileBytes: volume.RecordsBytes(records), since: ctx.Now()}
 	v.pending = append([]pendingAppend(nil), v.pending[n:]...)
 	v.pendingBytes -= bytes
 	ctx.Meters().VolumeBatch.Observe(float64(n))
@@ -189,10 +193,6 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	v.flight = append(v.flight, b)
 	v.replicate(ctx, b, bytes)
 	writer, sync, began := v.writer, v.tier.Synced(), ctx.Now()
-	records := make([]volume.Record, len(b.items))
-	for i := range b.items {
-		records[i] = b.items[i].record
-	}
 	ctx.Offload(func() any {
 		placed, err := writer.AppendBatch(records, sync)
 		return &appended{batch: b, placed: placed, end: writer.End(), err: err, began: began}
@@ -203,7 +203,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.busy = false
 	if m.err == nil && v.tier.Synced() {
 		ctx.Meters().VolumeSync.Observe(ctx.Now().Sub(m.began).Seconds())
-		v.shared.syncs.add(ctx.Now().Sub(m.began), int(volume.RecordsBytes(recordsOf(m.batch.items))))
+		v.shared.syncs.add(ctx.Now().Sub(m.began), int(m.batch.fileBytes))
 	}
 	v.meter(ctx, m.began)
 	b := m.batch
@@ -245,7 +245,7 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 		first := &b.items[i]
 		reply := &messages.AppendRecordsReply{Header: &messages.Header{Request: first.request}, Volume: v.id}
 		for ; i < len(b.items) && b.items[i].from.Equal(first.from) && b.items[i].request == first.request; i++ {
-			item := &messages.AppendedItem{Item: b.items[i].item, Error: refusal}
+			item := &messages.AppendedItem{Item: b.items[i].item.Item, Error: refusal}
 			if b.err == nil {
 				p := &b.placed[i]
 				item.Durable, item.DurableOn, item.InSync = v.tier.Synced(), durable, inSync

@@ -1,0 +1,45 @@
+package httpapi
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// sharedTimeout gives requests that begin at about the same time one context, so that they need no timer each.
+type sharedTimeout struct{ current atomic.Pointer[timedContext] }
+
+type timedContext struct {
+	context.Context
+	cancel context.CancelFunc // never called: its timer or the server ends it
+}
+
+// after returns a context that ends between d and d+d/32 after now.
+func (t *sharedTimeout) after(base context.Context, now time.Time, d time.Duration) context.Context {
+	if c := t.current.Load(); c != nil {
+		if deadline, _ := c.Deadline(); deadline.Sub(now) >= d {
+			return c.Context
+		}
+	}
+	c := &timedContext{}
+	c.Context, c.cancel = context.WithDeadline(base, now.Add(d+d/32))
+	t.current.Store(c)
+	return c.Context
+}
+
+// sharedContext is call.context for frequent requests that leave no work behind which must be cancelled. All users of
+// one sharedTimeout pass the same d.
+func (c *call) sharedContext(t *sharedTimeout, d time.Duration) (context.Context, context.CancelFunc) {
+	if c.base() != c.s.base { // the request is traced
+		return c.context(d)
+	}
+	return t.after(c.s.base, c.start, d), func() {}
+}
+
+// putContext returns the context of a PUT with a body of size bytes; -1 means unknown.
+func (c *call) putContext(size int64) (context.Context, context.CancelFunc) {
+	if size < 0 || size > smallFileBytes {
+		return c.context(c.putTime(size))
+	}
+	return c.sharedContext(&c.s.smallPuts, c.putTime(smallFileBytes))
+}
