@@ -15,7 +15,7 @@ import (
 type clientAccess struct{ token, authority, cert, key string }
 
 func (r *clientAccess) addTo(flags *pflag.FlagSet) {
-	flags.StringVar(&r.token, "token", "", "bearer `TOKEN` to be let in with; better in TIERCEL_TOKEN, which other users of the machine do not see")
+	flags.StringVar(&r.token, "token", "", "bearer `TOKEN` for the server; prefer TIERCEL_TOKEN, which other users of the machine do not see")
 	flags.StringVar(&r.authority, "tls-ca", "", "`FILE` with the authority of the server's certificate, PEM (default: the system's); also TIERCEL_TLS_CA")
 	flags.StringVar(&r.cert, "tls-cert", "", "`FILE` with a certificate to show to a server that asks for one, PEM; also TIERCEL_TLS_CERT")
 	flags.StringVar(&r.key, "tls-key", "", "`FILE` with the key of --tls-cert, PEM; also TIERCEL_TLS_KEY")

@@ -23,19 +23,18 @@ func (a *app) affectedCommand() *command {
 	)
 	cmd := &command{
 		Use:   "files",
-		Short: "List the files that cannot be read now, or never again",
+		Short: "List the files that are unreadable or lost",
 		Long: `Lists the files of all tenants with content in a volume that 'tiercel replication'
 counts as stranded or lost, by tenant and path. A file has the state of its worst piece:
 
   stranded  no intact copy can be reached; it can be read again when the worker is back
-  damaged   every copy of its volume is damaged, or missing on its disk. Where some bytes
-            flipped, most of such a volume can be read all the same, so the file may be
-            whole: get it to find out. The compaction job moves what is, and names the
-            files that are not
+  damaged   every copy of its volume is damaged, or missing on its disk. If only some
+            bytes flipped, the file may still be intact: get it to find out. The
+            compaction job moves the intact files and names the others
   lost      a piece is gone for good: delete the file, or store it again
 
-It goes by the log: a worker counts as away once the master has said so. With --output
-json there is one object on each line.`,
+The list comes from the catalog, so a worker counts as away only once the master has
+noticed. With --output json there is one object on each line.`,
 		Example: `  tiercel replication files
   tiercel replication files --state lost --tenant research
   tiercel replication files --state lost --output json | jq -r '[.tenant, .path] | @tsv'`,

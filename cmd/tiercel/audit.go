@@ -16,21 +16,20 @@ import (
 )
 
 // auditIs describes the audit log in the help of several verbs.
-const auditIs = `Each node keeps an audit log of what it was asked, one JSON object a line, in audit/ of its
---data-dir; 'tiercel audit' shows it:
+const auditIs = `Each node keeps an audit log, one JSON object a line, in audit/ of its --data-dir;
+'tiercel audit' shows it:
 
-  audit.log    management actions, done, failed and refused: when, by which token (its name),
-               from where, what, and what came of it; and which tokens the node's token file
-               added, revoked or changed when it was read again; and 'tiercel takeover',
-               'recover' and 'restore' on its directory, whoever on the machine ran them
-  refused.log  every other request that was refused for who sent it, files included: without
-               a known token (401), for its role (403), for another tenant's files (404);
-               the same from one address within a minute is one line more, with a number
+  audit.log    management actions (done, failed or refused) with time, token name, address
+               and outcome; tokens added, revoked or changed by a reload; and runs of
+               'tiercel takeover', 'recover' and 'restore' on the directory
+  refused.log  all other requests, for files too, that were denied access: no known token
+               (401), wrong role (403), another tenant's files (404). Repeats from one
+               address are summed into one line a minute
 
 No token is ever written down. A full file of 16 MiB becomes audit.log.1 (up to .7) or
-refused.log.1; the oldest go, so there are 160 MiB at most. An action's line is on disk before
-its answer is sent (of a backup: when its stream ends). An action whose line cannot be written,
-on a full disk say, is done all the same: operators must be able to act then. Its line goes to
+refused.log.1; the oldest files are deleted, so there are 160 MiB at most. An action's line
+is on disk before its answer is sent (of a backup: when its stream ends). If the line cannot
+be written, for example on a full disk, the action is still carried out. Its line goes to
 the node's own log on standard error, and 'tiercel status' warns until lines can be written.`
 
 func (a *app) auditCommand() *command {
@@ -44,11 +43,11 @@ func (a *app) auditCommand() *command {
 		Short: "Show who managed a node, and who was refused, from its audit log",
 		Long: auditIs + `
 
-This verb reads the log on the node's machine, as the user that the node runs as, whether
-the node runs or not, and shows the newest lines, the newest last. It asks no server. The log
-of a cluster is that of all its nodes: copy their audit directories to one place and name each
-with --data-dir; the lines are put in order of time, and each names its node; a directory that is named twice counts once. To follow a log
-use tail -F on its files. Lines that cannot be read are left out and counted.`,
+Run this on the node's machine, as the node's user. It reads the files directly, so the node
+need not run. It shows the newest lines, the newest last. To see a whole cluster, copy the
+audit directories of all nodes to one place and name each with --data-dir. The lines are
+then merged by time and show their node. A directory that is named twice counts once. To
+follow a log use tail -F on its files. Lines that cannot be read are left out and counted.`,
 		Example: `  tiercel audit --data-dir /srv/tiercel
   tiercel audit --data-dir /srv/tiercel --since 1h --action drain
   tiercel audit --since 2027-01-31 --outcome unauthenticated --limit 0
@@ -82,7 +81,7 @@ use tail -F on its files. Lines that cannot be read are left out and counted.`,
 	flags := cmd.Flags()
 	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"}, "`DIR` of the node, or a copy of its audit directory; more than once for several nodes")
 	flags.StringVar(&since, "since", "", "only from `WHEN` on: how long ago such as 1h or 7d, a time, or a day")
-	flags.StringVar(&o.filter.Action, "action", "", "only with `TEXT` in what was asked, such as drain, \"POST /quotas\" or \"reload tokens\"")
+	flags.StringVar(&o.filter.Action, "action", "", "only with `TEXT` in the action, such as drain, \"POST /quotas\" or \"reload tokens\"")
 	flags.StringVar(&o.filter.Outcome, "outcome", "", "only with this `OUTCOME`: done, or an error code such as unauthenticated or permission_denied")
 	flags.Int64VarP(&o.most, "limit", "n", 100, "the newest `N` lines; 0: all")
 	addOutput(flags, &output)

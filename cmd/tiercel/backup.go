@@ -18,15 +18,14 @@ func (a *app) backupCommand() *command {
 	cmd := &command{
 		Use:   "backup FILE",
 		Short: "Write the catalog as it is now to a file",
-		Long: `Writes the whole catalog at one point in time to FILE, while writes go on: names,
-versions, settings, and where the content of each file lies. Not the content: that is in
-the volumes of the workers. The file is verified before it gets its name, and FILE is
-replaced only then.
+		Long: `Writes the whole catalog at one point in time to FILE, while writes go on: names, versions,
+settings, and where the content of each file is. The content itself is not included; it
+stays in the volumes of the workers. The file is verified before it gets its name, and FILE
+is replaced only then.
 
-'tiercel restore' makes a new cluster of it, which the workers of the old one join with
-their volumes; 'tiercel recover --catalog FILE' does that in a node's own directory. What
-was written after the backup is found by neither, unless by the commit journal that
-'tiercel recover' reads as well.`,
+'tiercel restore' makes a new cluster from the backup, which the workers of the old one join
+with their volumes; 'tiercel recover --catalog FILE' does that in a node's own directory.
+Only 'tiercel recover' also finds later changes, by reading the commit journal.`,
 		Example: `  tiercel backup /backups/catalog-2026-12-31
   tiercel backup --server http://10.0.0.5:8880 --output json catalog.backup`,
 		Args: wantArgs(1, 1, "one FILE"),

@@ -45,26 +45,22 @@ func (a *app) benchCommand() *command {
 	cmd := &command{
 		Use:   "bench [WORKLOAD…]",
 		Short: "Put a server under load and measure it",
-		Long: `Runs workloads against a server or cluster, one after the other: put, get, mixed
-(three reads for each write) and delete; without WORKLOAD, all of them. Each lasts
---duration, or --requests. What get, mixed and delete need is stored first and not
-measured.
+		Long: `Runs workloads against a server or cluster, one after the other: put, get, mixed (three
+reads for each write) and delete; without WORKLOAD, all of them. Each lasts --duration, or
+--requests. The files for get, mixed and delete are stored first and not measured.
 
-Each connection sends its next request when the last one was answered. A request
-counts when its answer was right; every read is compared with the checksum of what
-was written. Where the server refuses for a while (429, 503) Retry-After is
-honoured: these are counted by code, and the wait is part of the latency, as for any
-client. Latency is measured by this client, the network included, and by one that
-shares a machine with the server takes processor time from it.
+Each connection sends its next request when the last one was answered. A request counts when
+its answer was right; every read is compared with the checksum of what was written.
+Temporary refusals (429, 503) are retried after Retry-After and counted by code; the wait is
+part of the latency. Latency includes the network. On the server's own machine, this client
+competes with it for processor time.
 
-How durable writes were when they were acknowledged is reported from their receipts.
-It depends on the tier, which the path decides: below the default --prefix it is
-tier 3, whose writes are acknowledged before they are synced. --tier asks for another
-one, and so does a --prefix whose directory has it, such as /projects/.
+The report shows how many copies were durable when writes were acknowledged. That depends on
+the tier. The default --prefix is in tier 3, whose writes are acknowledged before they are
+synced. For another tier, use --tier or a --prefix such as /projects/.
 
-Files go into a new directory below --prefix, which is removed at the end unless
---keep says not to. Ctrl-C ends the load: what was measured so far is printed, the
-directory removed.`,
+Files go into a new directory below --prefix, which is removed at the end unless --keep is
+given. Ctrl-C stops the load, prints the results so far and removes the directory.`,
 		Example: `  tiercel bench
   tiercel bench put --tier 1 --connections 64 --duration 30s
   tiercel bench put get --size 8MiB --connections 4 --requests 200

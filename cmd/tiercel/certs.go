@@ -16,14 +16,13 @@ const defaultCertsDir = "./tiercel-certs"
 func (a *app) certsCommand() *command {
 	cmd := &command{
 		Use:   "certs",
-		Short: "Make the certificates by which nodes and clients know a cluster",
+		Short: "Make the TLS certificates for a cluster's nodes and clients",
 		Long: `Makes an authority for one cluster and a certificate for each of its nodes. Keep
 ca.key where certificates are made, and nowhere else. A node gets ca.crt and its own
 two files; clients get ca.crt.
 
-Nodes accept each other only with such a certificate: one of the authority that is
-marked as a node's. Made by another tool, it needs the alternative name
-URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
+Nodes accept each other only with a certificate that this authority has signed and marked as
+a node's. If another tool makes it, it needs the alternative name URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
 		Example: `  tiercel certs init-ca
   tiercel certs node node-1 --names node-1.example,10.0.0.11
   tiercel server --tls-ca tiercel-certs/ca.crt --tls-cert tiercel-certs/node-1.crt --tls-key tiercel-certs/node-1.key
@@ -42,8 +41,8 @@ func (a *app) initCACommand() *command {
 	cmd := &command{
 		Use:   "init-ca",
 		Short: "Make the authority of a cluster: ca.crt and ca.key",
-		Long: `Makes the key and the certificate of an authority in --dir, which is made if it is not
-there, and prints the names of the two files. Files that are there are not overwritten.`,
+		Long: `Makes the key and the certificate of an authority in --dir, which is created if needed, and
+prints the names of the two files. Existing files are not overwritten.`,
 		Example: "  tiercel certs init-ca\n  tiercel certs init-ca --dir /secure/tiercel-certs",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
@@ -70,10 +69,10 @@ func (a *app) nodeCertCommand() *command {
 	cmd := &command{
 		Use:   "node NAME",
 		Short: "Make the certificate of a node: NAME.crt and NAME.key",
-		Long: `Makes a certificate for a node, signed by the authority in --dir. --names are the host
-names and addresses by which clients and other nodes reach it; who connects by
-another one refuses it. What is there is not overwritten; --replace renews it, and a
-server that uses the files sees that within seconds, without a restart.`,
+		Long: `Makes a certificate for a node, signed by the authority in --dir. --names are the host names
+and addresses by which clients and other nodes reach it; connections by any other name fail.
+Existing files are overwritten only with --replace. A running server loads the new files
+within seconds, without a restart.`,
 		Example: `  tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1
   tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1 --replace`,
 		Args: wantArgs(1, 1, "one NAME"),
@@ -91,7 +90,7 @@ server that uses the files sees that within seconds, without a restart.`,
 	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
 	flags.StringVar(&names, "names", "localhost,127.0.0.1,::1", "`HOST,…` by which the node is reached, without ports")
 	flags.IntVar(&r.Days, "days", certs.NodeDays, fmt.Sprintf("valid for so many days, `N` up to %d", certs.MaxNodeDays))
-	flags.BoolVar(&r.Replace, "replace", false, "renew a certificate that is there")
+	flags.BoolVar(&r.Replace, "replace", false, "renew an existing certificate")
 	addOutput(flags, &output)
 	return cmd
 }
@@ -101,9 +100,9 @@ func (a *app) clientCertCommand() *command {
 	cmd := &command{
 		Use:   "client NAME",
 		Short: "Make a certificate for clients of the API: NAME.crt and NAME.key",
-		Long: `Makes a certificate that a client shows to a server which asks for one, by
-'tiercel server --tls-client-auth require'. It lets in nobody by itself: who its holder
-is, and what they may do, is for the token to say. Nodes do not take it for a node's.`,
+		Long: `Makes a certificate for clients of a server that runs with
+'tiercel server --tls-client-auth require'. The token still decides who the client is and
+what it may do. The certificate is not valid between nodes.`,
 		Example: `  tiercel certs client laptop
   tiercel status --server https://node-1.example:8880 --tls-ca ca.crt --tls-cert laptop.crt --tls-key laptop.key`,
 		Args: wantArgs(1, 1, "one NAME"),
@@ -115,7 +114,7 @@ is, and what they may do, is for the token to say. Nodes do not take it for a no
 	flags := cmd.Flags()
 	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
 	flags.IntVar(&r.Days, "days", certs.NodeDays, fmt.Sprintf("valid for so many days, `N` up to %d", certs.MaxNodeDays))
-	flags.BoolVar(&r.Replace, "replace", false, "renew a certificate that is there")
+	flags.BoolVar(&r.Replace, "replace", false, "renew an existing certificate")
 	addOutput(flags, &output)
 	return cmd
 }

@@ -39,7 +39,7 @@ a failure unless --force is given; the others are deleted all the same.`,
 	aboutFiles(cmd.Flags())
 	r.addJobs(cmd.Flags())
 	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below each PATH too")
-	cmd.Flags().BoolVarP(&o.Force, "force", "f", false, "what is not there is no failure")
+	cmd.Flags().BoolVarP(&o.Force, "force", "f", false, "ignore paths that do not exist")
 	cmd.Flags().BoolVar(&o.All, "all", false, "allow -r /, which deletes every file of the tenant")
 	return cmd
 }
@@ -85,6 +85,6 @@ arrives in it under its own name. With -r a FROM that ends in / has no own name:
 	aboutFiles(cmd.Flags())
 	r.addJobs(cmd.Flags())
 	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below FROM")
-	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace what is at TO")
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace existing files at TO")
 	return cmd
 }

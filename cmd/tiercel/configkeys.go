@@ -13,8 +13,8 @@ func (a *app) showConfigCommand() *command {
 	cmd := &command{
 		Use:   "show",
 		Short: "Show the configuration of the cluster",
-		Long: `Shows every key of the cluster's configuration with its value, and the version of the
-whole, which is the index in the log of the last change. What the keys mean is in 'tiercel config keys'.`,
+		Long: `Shows every key of the cluster's configuration with its value, and its version: the log
+index of the last change. 'tiercel config keys' explains the keys.`,
 		Example: "  tiercel config show\n  tiercel config show --output json | jq .placement",
 		Args:    wantArgs(0, 0, ""),
 		RunE:    func(c *command, _ []string) error { return a.showConfig(c, &r, "") },
@@ -28,11 +28,11 @@ func (a *app) configKeysCommand() *command {
 	cmd := &command{
 		Use:   "keys",
 		Short: "List what can be set in the cluster's configuration, and what it means",
-		Long: `Lists the keys of the cluster's configuration with the kind of their values, what a new
-cluster begins with, and what they mean. It asks no server. 'tiercel config show' has the values, 'tiercel config set' changes
-them; both are the same for all nodes and survive in the log.
+		Long: `Lists the keys of the cluster's configuration with their types, defaults and meanings. It
+asks no server. 'tiercel config show' has the values, 'tiercel config set' changes them.
+They are stored in the log and apply to all nodes.
 
-What belongs to one node (addresses, directories, labels) is not here but in the flags of
+The settings of one node (addresses, directories, labels) come from the flags of
 'tiercel server', the environment, and a file such as 'tiercel config example' prints.`,
 		Example: "  tiercel config keys\n  tiercel config keys --output json | jq -r '.[].key'",
 		Args:    wantArgs(0, 0, ""),
@@ -60,8 +60,8 @@ func (a *app) configExampleCommand() *command {
 		Use:   "example",
 		Short: "Print a commented configuration file for 'tiercel server'",
 		Long: `Prints a YAML file for 'tiercel server --config FILE' with every setting of a node, what it
-means, its environment variable and its default, all of it in comments: uncomment what
-shall differ. It asks no server.`,
+means, its environment variable and its default, all of it in comments. Uncomment the lines
+that you want to change. It asks no server.`,
 		Example: "  tiercel config example > tiercel.yaml\n  tiercel server --config tiercel.yaml --check",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {

@@ -20,11 +20,10 @@ them, and stops them all when it is stopped. The same command with the same
 --data-dir starts the same cluster again. It runs under a development licence of
 --license-level, newly made at each start.
 
-With --tls its nodes want TLS and tokens, of files that are made in --data-dir and used
-again: certs/ has the authority and the certificates, admin.token the token of an admin, for
-you, and tokens.yaml the tokens that the nodes know, by their hashes. 'tiercel token create
---file DIR/tokens.yaml' makes more of them, 'tiercel token revoke --file' takes them away, and
-the nodes see it within seconds.
+With --tls the nodes require TLS and tokens. The files are created in --data-dir and reused:
+certs/ has the authority and the certificates, admin.token your admin token, and tokens.yaml
+the hashes of all tokens. 'tiercel token create --file DIR/tokens.yaml' makes more of them,
+'tiercel token revoke --file' takes them away, and the nodes see it within seconds.
 
 With --sites 2 it starts two clusters of --nodes each, and links all files of the default
 tenant from the first to the second (see 'tiercel link --help').`,

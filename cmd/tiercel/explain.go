@@ -30,11 +30,11 @@ func (a *app) explainCommand() *command {
 keeps it out, and where the next write goes. If there is a file at PATH, it says where its
 content lies and why it came there.
 
-A score is the sum of the four terms times their weights. Writes go to open volumes. These
-follow the scores when others have more copies, another datacenter or rack, disks that suit
-the tier better, or much more free space; they stay for small or momentary differences.
-Workers with similar scores take turns: CHOSEN says "open" where another volume of the tier
-takes writes.`,
+A score is the sum of the four terms times their weights. Writes go to open volumes. A
+volume is replaced when a new one would have more copies, another datacenter or rack, disks
+that suit the tier better, or much more free space. It stays despite small or momentary
+differences. Workers with similar scores take turns: CHOSEN says "open" where another volume
+of the tier takes writes.`,
 		Example: `  tiercel explain /models/a.bin
   tiercel explain /tmp/scratch --size 2GiB --tier 2`,
 		Args: wantArgs(1, 1, "one PATH"),

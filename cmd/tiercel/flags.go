@@ -52,7 +52,7 @@ func (r *remote) addJobs(flags *pflag.FlagSet) {
 }
 
 func addOutput(flags *pflag.FlagSet, output *string) {
-	flags.StringVarP(output, "output", "o", "table", "`FORM` of the result: table or json; of a verb that asks a server also TIERCEL_OUTPUT")
+	flags.StringVarP(output, "output", "o", "table", "`FORM` of the result: table or json; verbs that call a server also read TIERCEL_OUTPUT")
 }
 
 func checkOutput(output string) error {

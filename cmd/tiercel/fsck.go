@@ -21,12 +21,12 @@ func (a *app) fsckCommand() *command {
 		Long: `Checks a node's data directory and changes nothing in it: snapshots, log, catalog,
 volumes, and the checksum of every file's content. The node must be stopped.
 
-That the log is lost is told before the rest, with what to do. A worker that never
-voted, or was made by 'tiercel recover --worker', holds no log: of it the volumes are
-checked, record by record; which files those belong to, the voters know.
+A lost log is reported first, with what to do. A worker that never voted, or was made by
+'tiercel recover --worker', holds no log. Its volumes are checked record by record, because
+only the voters know which files they belong to.
 
-Exit status: 0 all is well, 1 something is wrong (or could not be checked).
-Orphaned bytes are no fault: they are what deletes and replacements leave behind.`,
+Exit status: 0 all is well, 1 something is wrong (or could not be checked). Orphaned bytes
+are normal: deletes and replacements leave them behind.`,
 		Example: `  tiercel fsck --data-dir /srv/tiercel
   tiercel fsck --data-dir /srv/tiercel --quick --output json`,
 		Args: wantArgs(0, 0, ""),

@@ -23,9 +23,9 @@ func (a *app) jobsCommand() *command {
 	cmd := &command{
 		Use:   "jobs [ID]",
 		Short: "Show what the cluster does in the background, and steer it",
-		Long: `Lists the jobs that have not ended, and those that had to leave something out; with --all,
---kind or --state the newest that are done, too. With an ID it shows that one with what it
-waits for, what it had to set aside, and the moves under way.
+		Long: `Lists the active jobs, and ended jobs that had to skip items. --all, --kind or --state adds
+recently finished jobs. With an ID it shows that job, its blockers, its skipped items and
+the moves under way.
 
 With --watch it follows the job ID, or all jobs that have not ended, to their end; the
 exit status is 1 when one was cancelled or had to leave something out.`,
@@ -66,7 +66,7 @@ exit status is 1 when one was cancelled or had to leave something out.`,
 	r.addTo(cmd.Flags())
 	w.addTo(cmd.Flags())
 	cmd.Flags().StringVar(&kind, "kind", "", "only of this `KIND`: "+strings.Join(wordsOf(messages.JobKind_name), ", "))
-	cmd.Flags().BoolVar(&all, "all", false, "also those that are done")
+	cmd.Flags().BoolVar(&all, "all", false, "include finished jobs")
 	cmd.Flags().StringVar(&state, "state", "", "only in this `STATE`: "+strings.Join(wordsOf(messages.JobState_name), ", "))
 	cmd.AddCommand(
 		a.changeJobCommand("pause", "Let a job rest; 'jobs resume' lets it go on"),

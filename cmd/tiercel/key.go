@@ -15,10 +15,10 @@ func (a *app) keyCommand() *command {
 	cmd := &command{
 		Use:   "key",
 		Short: "Make and revoke the keys with which S3 clients sign their requests",
-		Long: `Works on the YAML file that 'tiercel server --auth-tokens FILE' reads, beside the tokens
-of the HTTP API. A key is a pair: the access key says who asks, and with the secret key the
-client signs. The server must know the secret to check a signature, so the file holds it,
-and no other user of the machine may read the file. Give the same file to every node: a
+		Long: `Works on the YAML file that 'tiercel server --auth-tokens FILE' reads, beside the tokens of
+the HTTP API. A key is a pair: the access key identifies the client, and the secret key
+signs its requests. The server must know the secret to check a signature, so the file holds
+it, and no other user of the machine may read the file. Give the same file to every node: a
 server sees within seconds that it has changed.
 
 Roles, tenants and the cluster mean the same as for tokens ('tiercel token --help').
@@ -41,8 +41,8 @@ func (a *app) createKeyCommand() *command {
 	cmd := &command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
 		Short: "Make a key, add it to the file and show it",
-		Long: `Makes a random pair of keys, adds it to the file, which is made if it is not there, and
-prints two lines that a shell can set as variables of its environment.`,
+		Long: `Makes a random pair of keys, adds it to the file, which is created if needed, and prints two
+lines that a shell can set as variables of its environment.`,
 		Example: `  tiercel key create --name backup --role read-write --tenant acme
   tiercel key create --name ci --role read-only --cluster --expires 90d --output json`,
 		Args: wantArgs(0, 0, ""),
@@ -86,7 +86,7 @@ prints two lines that a shell can set as variables of its environment.`,
 	flags.StringVar(&role, "role", "", "`ROLE`: read-only, read-write or admin")
 	flags.StringVar(&k.Tenant, "tenant", "", "bound to this `TENANT`")
 	flags.BoolVar(&k.Cluster, "cluster", false, "bound to the cluster: the files of the default tenant")
-	flags.StringVar(&expires, "expires", "", "`WHEN` it ends: a time, a day, or how long from now such as 90d or 12h (default: never)")
+	flags.StringVar(&expires, "expires", "", "`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
 	addOutput(flags, &output)
 	return cmd
 }

@@ -142,8 +142,8 @@ func (a *app) installLicenseCommand() *command {
 	cmd := &command{
 		Use:   "install FILE",
 		Short: "Install a licence in the cluster",
-		Long: `The master verifies it, and from then on the whole cluster goes by it. One of a lower
-level may be installed too: what is there already stays. FILE - is standard input.`,
+		Long: `The master verifies the licence, which then applies to the whole cluster. A lower level may
+be installed, too; existing workers and data stay. FILE - is standard input.`,
 		Example: "  tiercel license install license.txt\n  tiercel license issue --level standard | tiercel license install -",
 		Args:    wantArgs(1, 1, "one FILE"),
 		RunE: func(c *command, args []string) error {

@@ -26,9 +26,9 @@ func (a *app) issueLicenseCommand() *command {
 	cmd := &command{
 		Use:   "issue --level LEVEL",
 		Short: "Sign a licence and print it",
-		Long: `Signs with --key, a private key that 'tiercel license keygen' made, or without it with
-the development key that everybody has. It speaks to no server. The licence goes to
-standard output; from when and through when it is valid is said on standard error.
+		Long: `Signs with --key, a private key that 'tiercel license keygen' made, or without it with the
+development key that everybody has. It speaks to no server. The licence goes to standard
+output; its period of validity goes to standard error.
 
 A licence is over at the moment that its text names as 'expires'. --expires with a time
 such as 2027-01-31T12:00:00Z is that moment. --expires with a date such as 2027-01-31 is
@@ -51,12 +51,12 @@ Days are those of UTC.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&i.level, "level", "", "`LEVEL`, which must be given: "+levelList("or"))
-	flags.StringVar(&i.licence.Customer, "customer", "nobody: for development only", "`NAME` of whoever may use it")
+	flags.StringVar(&i.licence.Customer, "customer", "nobody: for development only", "`NAME` of the customer")
 	flags.StringVar(&i.licence.ID, "id", "", "`ID` of the licence (default: a new one)")
-	flags.StringVar(&i.from, "valid-from", "", "`TIME` from which on it is valid, or DATE: its first moment in UTC (default: now); a licence counts as newer than those of an earlier one")
+	flags.StringVar(&i.from, "valid-from", "", "`TIME` at which it becomes valid, or DATE: midnight UTC (default: now); the licence with the later time counts as newer")
 	flags.DurationVar(&i.valid, "valid-for", 365*24*time.Hour, "`DURATION` for which it is valid, such as 720h")
 	flags.StringVar(&i.end, "expires", "", "`TIME` at which it is over, or DATE: the last day, through its last second in UTC; instead of --valid-for")
-	flags.Uint64Var(&i.licence.MaxWorkers, "max-workers", 0, "at most so many data workers, `N`, below what the level has")
+	flags.Uint64Var(&i.licence.MaxWorkers, "max-workers", 0, "allow at most `N` data workers, if the level allows more")
 	flags.StringVar(&i.licence.Cluster, "cluster", "", "`ID` of the only cluster that may use it")
 	flags.StringVar(&i.keyFile, "key", "", "`FILE` with the private key (default: the development key)")
 	return cmd

@@ -17,9 +17,9 @@ func (a *app) masterCommand() *command {
 	var r remote
 	cmd := &command{
 		Use:   "master",
-		Short: "Show the master and who would follow it",
-		Long: `Shows the node that leads the cluster, since when, and the candidates to follow it in the
-order in which they would: by health, licence, disk and room.`,
+		Short: "Show the master and the candidates to succeed it",
+		Long: `Shows the node that leads the cluster, since when, and the candidates to succeed it, ranked
+by health, licence, disk and room.`,
 		Example: "  tiercel master\n  tiercel master promote n-0123456789abcdef",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
@@ -49,13 +49,12 @@ func (a *app) promoteCommand() *command {
 	cmd := &command{
 		Use:   "promote WORKER",
 		Short: "Hand the lead to a worker, or say why not",
-		Long: `Hands the lead to a worker that votes and has everything; a refusal says what is in the
-way. Writes under way wait for the new master and go on. 'tiercel master' lists the
-candidates.
+		Long: `Hands the lead to a voter whose log has caught up, or says why it cannot. Writes under way
+wait for the new master and go on. 'tiercel master' lists the candidates.
 
-It stays master, though others are better by disk or room, until it is no longer healthy,
-has less than 5 % of its disk free, or another one is promoted. To promote the candidate
-of rank 0 lets the best one lead again.`,
+The worker stays master even if others rank higher, until it is unhealthy, its disk is slow
+or less than 5 % free, or another worker is promoted. To let the best worker lead again,
+promote the candidate of rank 0.`,
 		Example: "  tiercel master promote n-0123456789abcdef",
 		Args:    wantArgs(1, 1, "one WORKER"),
 		RunE: func(c *command, args []string) error {

@@ -31,10 +31,10 @@ func (a *app) scrubCommand() *command {
 	return a.startCommand(&command{
 		Use:   "scrub",
 		Short: "Check every copy against its digest now",
-		Long: `Reads every copy on every worker and compares it with the digest in the log. A copy
-that differs is set aside, and a good one takes its place, where there is one; what it
-found is at the job, and with --watch the exit status is 1 then. Each worker reads its own
-copies, so --limit is for each of them.`,
+		Long: `Reads every copy on every worker and compares it with the digest in the log. A copy that
+differs is set aside, and a good one takes its place if one exists. The job lists the damage
+found; with --watch the exit status is then 1. Each worker reads its own copies, so --limit
+is for each of them.`,
 		Example: `  tiercel scrub
   tiercel scrub --limit 20MiB/s --watch`,
 	}, nil, func(ctx context.Context, conn *tiercel.Client, limit int64) (tiercel.Started, error) {
@@ -88,9 +88,9 @@ func (a *app) drainCommand() *command {
 	cmd := &command{
 		Use:   "drain WORKER",
 		Short: "Empty a worker, so that it can be taken away",
-		Long: `The worker gets nothing new, and what it holds is copied elsewhere before its own
-copies go. When it is empty 'tiercel workers remove' takes it out for good.
---cancel lets it take new content again; what has moved stays where it is.`,
+		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
+elsewhere. When it is empty 'tiercel workers remove' takes it out for good. --cancel lets it
+take new content again; moved copies do not move back.`,
 		Example: `  tiercel drain n-0123456789abcdef --dry-run
   tiercel drain n-0123456789abcdef --watch
   tiercel drain n-0123456789abcdef --cancel`,

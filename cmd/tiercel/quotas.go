@@ -23,12 +23,11 @@ func (a *app) quotaCommand() *command {
 	var r remote
 	cmd := &command{
 		Use:   "quota",
-		Short: "Limit what tenants may store, and see how they stand",
-		Long: `A tenant's limit is on the bytes of its files together. A write that would go beyond it
-is refused before anything of it is placed, and leaves nothing behind. One that declares
-more than 8 MiB is judged before its body is read, and its length is RESERVED from then on;
-a smaller one when it has arrived; one that declares no length by each 8 MiB.
-Without a verb it shows how all tenants stand.`,
+		Short: "Limit what tenants may store, and show their usage",
+		Long: `A quota limits the total size of a tenant's files. A write that would exceed it is refused
+and leaves nothing behind. A write that declares more than 8 MiB is checked before its body
+is read, and its length is then RESERVED. A smaller write is checked when it has arrived,
+and a write of unknown length after every 8 MiB. Without a verb, this lists all tenants.`,
 		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota remove research\n  tiercel quota verify",
 		Args:    wantArgs(0, 0, ""),
 		RunE:    func(c *command, _ []string) error { return a.listQuotas(c, &r, "") },
@@ -43,10 +42,10 @@ func (a *app) listQuotasCommand() *command {
 	cmd := &command{
 		Use:   "list [TENANT]",
 		Short: "Show limits and usage of all tenants, or of one",
-		Long: `Shows every tenant that has files or a limit; one TENANT that has neither, and no write
-under way, is not found, and the status is 1. RESERVED is set aside for writes under
-way. FULL is when the limit is reached if usage goes on as the present master has seen
-it go; - when it does not grow, or was not watched for long enough.`,
+		Long: `Shows every tenant that has files or a limit. If TENANT has neither, and no write under way,
+the exit status is 1. RESERVED is set aside for writes under way. FULL is when usage will
+reach the limit at its current trend; it is - if usage is not growing or the current master
+has too few samples.`,
 		Example: "  tiercel quota list\n  tiercel quota list research --output json",
 		Args:    wantArgs(0, 1, "one TENANT"),
 		RunE: func(c *command, args []string) error {
@@ -134,7 +133,7 @@ func (a *app) setQuotaCommand() *command {
 		Use:   "set TENANT SIZE",
 		Short: "Limit what a tenant may store",
 		Long: `Limits the bytes of a tenant's files together. A limit below what is used is allowed:
-nothing is deleted, but whatever raises the usage is refused until it is below again.
+nothing is deleted, but writes that raise the usage are refused until it is below the limit.
 The tenant need not have files yet.`,
 		Example: "  tiercel quota set research 10GiB\n  tiercel quota set default 1500000000",
 		Args:    wantArgs(2, 2, "one TENANT and one SIZE"),
@@ -195,9 +194,9 @@ func (a *app) verifyQuotasCommand() *command {
 	var r remote
 	cmd := &command{
 		Use:   "verify",
-		Short: "Add up every file and compare with what is counted",
-		Long: `Adds up the files of each tenant while the cluster goes on, and reports every tenant
-whose usage is counted otherwise: then something is wrong, and the status is 1.`,
+		Short: "Add up every file and compare with the recorded usage",
+		Long: `Adds up the files of each tenant while the cluster goes on, and reports every tenant whose
+recorded usage differs. That is a fault, and the exit status is 1.`,
 		Example: "  tiercel quota verify",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {

@@ -16,49 +16,47 @@ import (
 const recoverHelp = `For a cluster whose voters are all gone or have lost their log/; and, with --worker, for one
 node whose log is lost or damaged while the cluster goes on (see below).
 
-It looks at the logs in the directories it is given first, and refuses while there is a way
-that misses less:
-- a majority of the voters have their logs: start these, and nothing is missing;
-- fewer have: 'tiercel takeover' where the log goes furthest knows every change, but gives
-  up the other voters with what only their volumes hold. With --discard-log recover does
-  it all the same: that keeps the volumes, and knows only what was journaled.
+It first checks the logs in the given directories, and refuses if another way would lose less:
+- If a majority of the voters have their logs, start those voters. Nothing is lost.
+- If fewer do, run 'tiercel takeover' on the most complete log. That keeps its changes, but
+  gives up the other voters and the data that only they hold. To keep all volumes instead,
+  run recover with --discard-log; it restores only the changes that were journaled.
 
-While it runs, a cluster writes checkpoints of its catalog and a journal of all changes
-into volumes of tier 1 ('tiercel status' says how far behind they are at most, usually
-seconds). recover looks for them in the volumes of the directories it is given, puts
-the catalog together, and makes the first directory the only voter of a new log, one
-generation higher. Deletes and renames hold as far as the journal goes. Content that was
-stored later is named under /lost+found/<generation>/, with its old path in the name and
-in X-Meta-Original-Path; never under the old path. What is identical to the file at its path,
-in size and checksum, is left out: a put that was repeated.
+While it runs, a cluster writes checkpoints of its catalog and a journal of all changes into
+volumes of tier 1 ('tiercel status' says how far behind they are at most, usually seconds).
+recover looks for them in the volumes of the directories it is given, puts the catalog
+together, and makes the first directory the only voter of a new log, one generation higher.
+Deletes and renames hold as far as the journal goes. Content that was stored later is named
+under /lost+found/<generation>/, with its old path in the name and in X-Meta-Original-Path;
+never under the old path. Content with the same size and checksum as the file at its path is
+skipped as a repeated put.
 
-What was found and does not fit under the limit of its tenant would be lost when volumes are
-compacted. So recover --yes refuses, and changes nothing, until --no-quota TENANT takes that
-limit away (set it again afterwards: a limit below the usage is allowed) or --leave-out says
-that it may be left out. When something was left out, or cannot be read, the status of --yes
-is 1.
+Found content that exceeds its tenant's quota would be lost at the next compaction. In that
+case recover --yes refuses and changes nothing. Either remove the quota with --no-quota
+TENANT (you can set it again afterwards, even below the usage), or accept the loss with
+--leave-out. If content was left out or cannot be read, --yes exits with status 1.
 
-Stop every node first: one that still serves ends for good when it meets the recovered
-cluster. The recovered node calls nobody by itself, the others come to it. Name as many
-directories as you can reach from one machine: the journal is spread over volumes on
-several workers, and only content that lies in one of these directories comes under
-/lost+found. Without --yes nothing is changed: it says what
-would happen, so that you can try several and take what goes furthest. The status is then
-0 when --yes would do it, 1 when it would refuse.
+Stop every node first: a node that still runs stops for good when it meets the recovered
+cluster. The recovered node does not contact the others; they join it. Name as many
+directories as you can reach from one machine: the journal is spread over volumes on several
+workers, and only content that lies in one of these directories comes under /lost+found.
+Without --yes nothing is changed: it says what would happen, so that you can try several
+sets of directories and choose the most complete result. The status is then 0 when --yes
+would do it, 1 when it would refuse.
 
 From a machine whose directory you cannot name, carry the pieces of checkpoint and journal
 over: 'tiercel recover --data-dir DIR --export FILE' there changes nothing, and --import
 FILE here reads them. Later content that only that machine holds does not come under
 /lost+found: volumes that the catalog does not know are set aside in quarantine/ there, and
-what lies at the end of others goes when they are compacted.
+later content in known volumes is lost when they are compacted.
 
 Afterwards start the first node, then the others with --join. Workers that never voted
 need no more than that. On a machine whose directory you could not name, run
   tiercel recover --worker --data-dir DIR --yes
 for each node that voted, before it is started: it keeps its volumes and becomes a worker.
-Where the log can be read to its end, --discard-log says that you mean it: the cluster was
-recovered or restored elsewhere, or the log is not whole. It is not needed once the node has
-met that cluster and ended, nor where the log is lost or damaged.
+If its log is still readable, add --discard-log to confirm that the cluster was recovered or
+restored elsewhere, or that the log is incomplete. The flag is not needed if the node has
+already met that cluster and stopped, or if its log is lost or damaged.
 
 The same command is for a node whose log is lost or damaged in a cluster that goes on: stop
 the node, run recover --worker on its directory, and start it with --join. It keeps its id
@@ -137,7 +135,7 @@ func (a *app) recoverCommand() *command {
 	flags.StringVar(&export, "export", "", "only write the pieces of checkpoint and journal found here to this `FILE`")
 	flags.StringArrayVar(&imports, "import", nil, "read pieces from this `FILE` of another machine; may be given several times")
 	flags.BoolVar(&worker, "worker", false, "only make workers of the directories: the cluster goes on without their logs, or was recovered elsewhere")
-	flags.StringArrayVar(&unlimited, "no-quota", nil, "take the limit of this `TENANT` away, so that what was found of it fits; may be given several times")
+	flags.StringArrayVar(&unlimited, "no-quota", nil, "take the limit of this `TENANT` away, so that its found content fits; may be given several times")
 	flags.BoolVar(&leaveOut, "leave-out", false, "recover although content that was found would not be kept")
 	flags.BoolVar(&discard, "discard-log", false, "set a log aside although it can be read to its end")
 	flags.BoolVar(&yes, "yes", false, "do it: every node of the cluster is stopped")

@@ -14,13 +14,13 @@ func (a *app) replicationCommand() *command {
 	var r remote
 	cmd := &command{
 		Use:   "replication",
-		Short: "Show how far copies are from what their tiers want",
-		Long: `Shows, by tier, the volumes by state, the bytes of copies that are missing (debt), for
-how long, and how far followers are behind. An open volume takes writes, a sealed one no
-more, a retiring one is being emptied by compaction; a degraded one has fewer intact
-copies than its tier asks for, and a job makes them. Of a stranded volume no intact copy can be
-reached, and one may come back; of a lost one a part is gone for good, or every copy is
-damaged. 'tiercel replication files' lists the files concerned.`,
+		Short: "Show missing copies and replication lag by tier",
+		Long: `Shows, by tier, the volumes by state, the bytes of copies that are missing (debt), for how
+long, and how far followers are behind. An open volume takes writes; a sealed one does not.
+A retiring volume is being emptied by compaction. A degraded volume has fewer intact copies
+than its tier needs, and a job adds them. A stranded volume has no reachable intact copy,
+but one may come back. A lost volume is partly gone for good, or damaged in every copy.
+'tiercel replication files' lists the files concerned.`,
 		Example: "  tiercel replication\n  tiercel replication --output json | jq '.tiers[].debt_bytes'",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {

@@ -20,18 +20,18 @@ func (a *app) restoreCommand() *command {
 	)
 	cmd := &command{
 		Use:   "restore FILE --data-dir DIR",
-		Short: "Make a new node of a backup of the catalog",
-		Long: `Makes DIR, which must be empty or absent, the directory of a node whose cluster is the
-one in the backup FILE, one generation higher. Then:
+		Short: "Make a new node from a backup of the catalog",
+		Long: `Creates a node in DIR, which must be empty or absent. It belongs to the cluster in the
+backup FILE, one generation higher. Then:
 1. start that node, without --join;
-2. start the workers of the old cluster with --join and its rpc address. One that voted
-   needs before, or its volumes are set aside:
+2. start the workers of the old cluster with --join and its rpc address. On a former
+   voter run this first, or its volumes are set aside:
      tiercel recover --worker --discard-log --data-dir ITS-DIR --yes
-   What they hold is matched with the catalog;
+   The workers' volumes are matched with the catalog;
 3. take workers out that never come back: 'tiercel workers remove WORKER', with --force
-   when what only they hold is to be given up. New, empty nodes may join at any time.
+   to give up the data that only they hold. New, empty nodes may join at any time.
 
-The catalog is as it was when the backup was made. Of what has changed since:
+The catalog is as it was when the backup was made. For later changes this means:
 - files written later are not in it; their volumes are set aside in quarantine/ of the
   workers, never deleted ('tiercel recover --catalog FILE' finds them by the journal);
 - files deleted or moved later are there again, under their old names. If their content
@@ -40,11 +40,11 @@ The catalog is as it was when the backup was made. Of what has changed since:
   'tiercel replication' counts such volumes as stranded or lost, and 'tiercel replication
   files' lists what is in them.
 The restored cluster is the same cluster at a higher generation, so do not let it meet one
-that still serves. The new node calls no old one by itself; as long as no old node is told
-to --join it, it does not find the new one with --join or --discovery, and both go on,
-apart from each other. But whoever of the old log hears of the higher generation ends for
-good, as after a take-over: so one old worker that joins ends the whole old cluster. To only
-look at a backup, start the node where no old node can reach it, without --join and
+that still serves. The new node does not contact old nodes. Both clusters run separately
+until --join or --discovery brings an old node and the new one together. But every member of
+the old log that sees the higher generation stops for good, as after a takeover. So a single
+old worker that joins stops the whole old cluster. To only
+inspect a backup, start the node where no old node can reach it, without --join and
 --discovery, and discard its directory afterwards.`,
 		Example: `  tiercel restore catalog.backup --data-dir /srv/tiercel
   tiercel restore catalog.backup --data-dir /srv/tiercel && tiercel server --data-dir /srv/tiercel`,

@@ -22,13 +22,13 @@ func (a *app) rollbackCommand() *command {
 	cmd := &command{
 		Use:   "rollback PATH (--at WHEN | --version N)",
 		Short: "Bring a file or directory back to an earlier state",
-		Long: `Makes the versions current that PATH had at a moment, and deletes the files that were added
+		Long: `Restores the versions that PATH had at a moment, and deletes the files that were added
 since. It needs versioning ('tiercel versioning --help'). No content is copied, but each
 restored file counts again for the quota.
 
 The present state stays in the history, so a rollback can be rolled back. Up to 1,000 files
-(fewer with long paths) change at one moment, or not at all. More change in several steps,
-in the order in which they were stored; after an interruption, repeat the command.`,
+(fewer with long paths) change at one moment, or not at all. Larger rollbacks take several
+steps, in the order in which they were stored; after an interruption, repeat the command.`,
 		Example: `  tiercel rollback /models/llm --at 2026-12-24T18:00:00Z --dry-run
   tiercel rollback /models/llm/config.json --version 134`,
 		Args: wantArgs(1, 1, "one PATH"),

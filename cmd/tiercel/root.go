@@ -17,22 +17,20 @@ func (a *app) rootCommand() *command {
 	root := &command{
 		Use:   "tiercel",
 		Short: "A distributed file and object store that knows what data is worth",
-		Long: `Tiercel stores files in tiers: critical data is durable on every replica before
-the client hears "stored", important data a moment later, rebuildable data has
-one copy on cheap disk.
+		Long: `Tiercel stores files in tiers: critical data is durable on every replica before a write is
+acknowledged, important data a moment later, rebuildable data has one copy on cheap disk.
 
-Start a node with 'tiercel server', or a cluster to play with by 'tiercel dev', then
-put, get, ls, rm, mv and cp files; 'tiercel status' and 'tiercel workers' show how it
-is, 'tiercel explain' where things are and why, 'tiercel config' and 'tiercel tier'
-change how it behaves. The verbs find the server by --server or TIERCEL_SERVER, and
-are let in by --token or TIERCEL_TOKEN where it asks for one. They print tables, or
-JSON with --output json or TIERCEL_OUTPUT=json.
+Start a node with 'tiercel server', or a local test cluster with 'tiercel dev'. Then put,
+get, ls, rm, mv and cp files. 'tiercel status' and 'tiercel workers' show the cluster's
+state, 'tiercel explain' shows where files go and why, and 'tiercel config' and
+'tiercel tier' change its settings. The verbs find the server by --server or TIERCEL_SERVER,
+and authenticate with --token or TIERCEL_TOKEN. They print tables, or JSON with --output
+json or TIERCEL_OUTPUT=json.
 
-Exit status: 0 done; 1 failed: the server or the machine said no; 2 wrong usage or
-configuration: another command line is needed. With --output json the reason is the last
-line of standard error, as the API tells it: {"error":{"code":"not_found","message":"…"}};
-what is not a failure, such as that something is tried again, stands before it as text, and
---quiet leaves that out.`,
+Exit status: 0 done; 1 failed; 2 wrong usage or configuration. With --output json the reason
+is the last line of standard error, in the API's format:
+{"error":{"code":"not_found","message":"…"}}. Notes, for example about retries, come before
+it as text; --quiet omits them.`,
 		Example: `  tiercel dev --nodes 3
   tiercel put ./model /models/
   tiercel status --server http://127.0.0.1:8880

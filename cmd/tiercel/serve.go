@@ -29,13 +29,12 @@ once. When it can serve it prints one line to standard output:
 
   ready http=<host:port> rpc=<host:port> node=<id> s3=<host:port>
 
-Logs go to standard error. Every flag is also an environment variable
-(--data-dir is TIERCEL_DATA_DIR) and a key of the YAML file named by --config
-(data-dir: /srv/tiercel); 'tiercel config example' prints such a file. A flag wins
-over the environment, the environment over the file, the file over the default.
-Unknown names are refused, and all problems are told at once. With --check nothing
-is started: the settings and the files that they name are checked, and the settings
-shown with where each comes from.
+Logs go to standard error. Every flag is also an environment variable (--data-dir is
+TIERCEL_DATA_DIR) and a key of the YAML file named by --config (data-dir: /srv/tiercel);
+'tiercel config example' prints such a file. A flag wins over the environment, the
+environment over the file, the file over the default. Unknown names are refused, and all
+problems are reported at once. With --check nothing is started: the settings and the files
+that they name are checked, and the settings shown with where each comes from.
 
 ` + auditIs + `
 

@@ -22,14 +22,14 @@ func (a *app) setConfigCommand() *command {
 	cmd := &command{
 		Use:   "set KEY=VALUE…",
 		Short: "Change the configuration",
-		Long: `Changes all the keys together or none: every problem is listed at once. Sizes and rates
-may be written as 64MiB and 50MiB/s, and the word default takes a key back to what a new
-cluster begins with. 'tiercel config keys' lists the keys, what they mean, and their defaults.
-What the licence of the cluster lacks is refused where it is named, even if it is set already.
+		Long: `Changes all the keys together or none: every problem is listed at once. Sizes and rates may
+be written as 64MiB and 50MiB/s, and the word default resets a key. 'tiercel config keys'
+lists the keys, what they mean, and their defaults. Setting a value that the licence does
+not allow is refused, even if the key has it already.
 
-It is refused when somebody else changes the configuration at the same moment. --if-version
-refuses it, too, when somebody has since 'tiercel config show' printed that version, which is
-the index in the log of the last change.`,
+The change is refused if another change happens at the same moment. With --if-version it is
+also refused if the configuration has changed since 'tiercel config show' printed that
+version (the index in the log of the last change).`,
 		Example: `  tiercel config set scrub_bytes_per_second=20MiB/s
   tiercel config set placement.weights.io_load=0.1 placement.weights.latency=0.2
   tiercel config set disk.warn_used_share=default

@@ -21,17 +21,17 @@ func (a *app) configCommand() *command {
 	cmd := &command{
 		Use:   "config",
 		Short: "Show the configuration of the cluster and change it",
-		Long: `Shows the configuration of the cluster, as 'tiercel config show' does. It is one for all
-nodes, kept in the log, and can be changed while they run: 'config keys' lists what there
-is, 'config get' reads one value, 'config set' changes some. The version is the index in the
-log of the last change.
+		Long: `Shows the configuration of the cluster, as 'tiercel config show' does. It applies to all
+nodes, is kept in the log, and can be changed while they run: 'config keys' lists the keys,
+'config get' reads one value, 'config set' changes some. The version is the index in the log
+of the last change.
 
-The configuration of one node is another: it has the flags of 'tiercel server', the
+The configuration of one node is separate. It comes from the flags of 'tiercel server', the
 environment (TIERCEL_…) and a YAML file, which 'config example' prints with comments.
 
-Who changed what is in the audit log of the node that was asked, audit/audit.log of its data
-directory, refused changes too: 'tiercel audit --action config' there shows it, 'tiercel audit
---help' says what else is in it, for how long, and what happens when it cannot be written.`,
+Changes, including refused ones, are recorded in the audit log of the node that received
+them (audit/audit.log in its data directory). Run 'tiercel audit --action config' there to
+see them, and 'tiercel audit --help' for more about that log.`,
 		Example: "  tiercel config\n  tiercel config keys\n  tiercel config get placement.weights.latency\n  tiercel config set background_bytes_per_second=100MiB/s rebalance.automatic=false",
 		Args:    wantArgs(0, 0, ""),
 		RunE:    func(c *command, _ []string) error { return a.showConfig(c, &r, "") },
@@ -46,9 +46,9 @@ func (a *app) getConfigCommand() *command {
 	cmd := &command{
 		Use:   "get [KEY]",
 		Short: "Show the configuration, or the exact value of one KEY",
-		Long: `Prints the exact value of one KEY, for scripts, or without a KEY all of them. That a value
-has no effect at the licence level in force is said beside it, on standard error for one KEY.
-'tiercel config keys' lists the keys.`,
+		Long: `Prints the exact value of one KEY, for scripts, or without a KEY all of them. A note marks
+values that have no effect at the current licence level; for one KEY it goes to standard
+error. 'tiercel config keys' lists the keys.`,
 		Example: "  tiercel config get\n  tiercel config get disk.warn_used_share",
 		Args:    wantArgs(0, 1, "one KEY"),
 

@@ -20,10 +20,9 @@ func (a *app) statusCommand() *command {
 	cmd := &command{
 		Use:   "status",
 		Short: "Show the state of the cluster",
-		Long: `Shows how the cluster is. What is wrong comes first, with what to do about it; then the
-state (healthy, degraded, read_only or no_master), the master, the workers, room and files,
-and what copies are missing. It answers with what is known, and says what is not, while
-parts are down.`,
+		Long: `Shows problems first, each with what to do about it. Then it shows the state (healthy,
+degraded, read_only or no_master), the master, workers, capacity, files and missing copies.
+It also works while parts of the cluster are down, and marks unknown values.`,
 		Example: "  tiercel status\n  tiercel status --output json | jq .capacity",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {

@@ -21,8 +21,8 @@ func (a *app) moveTierCommand() *command {
 		Short: "Move files that are stored already to another tier",
 		Long: `Moves each PATH to TIER: 1 (critical), 2 (important) or 3 (rebuildable). With -r every file
 whose path begins with PATH. The content is copied to volumes of that tier; versions and
-readers are not disturbed. What cannot be moved is told, and the rest is moved all the
-same. New files go by the table of prefixes, which 'tiercel tier set' changes.`,
+readers are not disturbed. Files that cannot be moved are reported, and the others are still
+moved. New files go by the table of prefixes, which 'tiercel tier set' changes.`,
 		Example: `  tiercel tier move 2 /models/old.bin
   tiercel tier move 3 -r /datasets/2024/`,
 		Args: wantArgs(2, -1, "TIER and at least one PATH"),
@@ -125,9 +125,9 @@ func (a *app) releaseBrakeCommand() *command {
 	cmd := &command{
 		Use:   "release-brake",
 		Short: "Let mass repair go on although many workers are missing",
-		Long: `When many workers go missing at once, as when a network is cut, copying everything anew
-is held back: 'tiercel status' warns, and says how much would move. This lets it go on:
-for when they are gone for good. Where no brake holds it says so, and changes nothing.`,
+		Long: `When many workers go missing at once, as when a network is cut, the storm brake holds repair
+back. 'tiercel status' then warns and says how much would move. If the workers are gone for
+good, this command lets repair continue. It changes nothing if the brake is not engaged.`,
 		Example: "  tiercel status\n  tiercel workers release-brake",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {

@@ -20,23 +20,23 @@ func (a *app) takeoverCommand() *command {
 	cmd := &command{
 		Use:   "takeover --data-dir DIR [--yes]",
 		Short: "Make a stopped standby the master of its cluster, by hand",
-		Long: `For a cluster whose master is gone for good and which has no other voters: two
-nodes, or a cluster founded with --failover=false. Run it on the data directory of
-the standby (role learner in 'tiercel workers') while that node is stopped, then
-start the node as before. It also helps a cluster that has lost a majority of its
-voters for good: then run it on the voter whose log goes furthest, which
-'tiercel recover' names. The other voters are given up, with what only they hold: it says
-how much that is by the catalog that is taken over. Where their directories are still
-there, 'tiercel recover --discard-log' over all of them keeps their volumes.
+		Long: `For a cluster whose master is gone for good and which has no other voters: two nodes, or a
+cluster founded with --failover=false. Run it on the data directory of the standby (role
+learner in 'tiercel workers') while that node is stopped, then start the node as before. It
+also helps a cluster that has lost a majority of its voters for good: then run it on the
+voter whose log goes furthest, which 'tiercel recover' names. The other voters are given up,
+with the data that only they hold; the command reports how much that is. If their
+directories still exist, 'tiercel recover --discard-log' over all of them keeps their
+volumes.
 
 Without --yes it only says what would happen; the status is then 0 when it could be
 done, 1 when not.
 
-The standby goes on with what its own log holds. Every acknowledged write of tier 1
-is in it; the newest writes of tiers 2 and 3 may not be. The old master must not run
-any more: until it meets the new generation it would go on as a second cluster. When
-it does meet it, it stops, keeps its data, and tells you to start it with --join: then
-its data is set aside in quarantine/ and it comes back as a new node.`,
+The standby continues from its own log. Every acknowledged write of tier 1 is in it; the
+newest writes of tiers 2 and 3 may not be. The old master must not run any more: until it
+meets the new generation it would go on as a second cluster. When it does meet it, it stops,
+keeps its data, and tells you to start it with --join: then its data is set aside in
+quarantine/ and it comes back as a new node.`,
 		Example: `  tiercel takeover --data-dir /srv/tiercel
   tiercel takeover --data-dir /srv/tiercel --yes && tiercel server --data-dir /srv/tiercel`,
 		Args: wantArgs(0, 0, ""),

@@ -22,8 +22,8 @@ func (a *app) tierCommand() *command {
 		Use:   "tier",
 		Short: "Show the tiers and change them",
 		Long: `Shows the three tiers: how many copies each keeps, when a write counts as stored, on which
-disks, and which paths belong to it. 'tiercel tier set' changes one, and says what becomes
-of the copies there are.`,
+disks, and which paths belong to it. 'tiercel tier set' changes one, and says what happens
+to existing copies.`,
 		Example: "  tiercel tier\n  tiercel tier move 2 /models/old.bin\n  tiercel tier set 3 --copies 2 --prefix /tmp/ --prefix /cache/",
 		Args:    wantArgs(0, 0, ""),
 		RunE:    func(c *command, _ []string) error { return a.showTiers(c, &r, 0) },
@@ -121,9 +121,9 @@ func (a *app) setTierCommand() *command {
 		Use:   "set TIER",
 		Short: "Change a tier",
 		Long: `Changes the fields that are given, and leaves the rest; the word default takes copies,
-min-copies and disk back to their defaults. Prefixes and suffixes replace those that are
-there, an empty one takes all away, and one that another tier has must be taken away
-there first.
+min-copies and disk back to their defaults. Prefixes and suffixes replace the existing list,
+and an empty value clears it. A pattern that belongs to another tier must be removed there
+first.
 
 Files that lie in the tier stay in it; when it wants more or fewer copies, a job adapts
 them.`,

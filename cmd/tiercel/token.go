@@ -39,11 +39,10 @@ A token has a role and is bound to one tenant or to the cluster:
   admin        bound to the cluster: manages it, too; bound to a tenant: as read-write
   link         lets another cluster link files with this one (see 'tiercel link add --help')
 
-One bound to a tenant reaches that tenant and nothing else. One bound to the cluster
-sees status, workers, jobs and metrics, and the files of the default tenant; as admin
-those of every tenant.
+A tenant's token reaches only that tenant. A cluster token sees status, workers, jobs,
+metrics and the files of the default tenant. With the admin role it reaches every tenant.
 
-The file, for those who write it by other means; anything else in it is refused:
+The format of the file, which allows no other fields:
 
   tokens:
     - name: trainer          # unique; goes into logs
@@ -75,11 +74,11 @@ func (a *app) createTokenCommand() *command {
 	cmd := &command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
 		Short: "Make a token, add its hash to the file and show it once",
-		Long: `Makes a random token, adds its hash to the file, which is made if it is not there,
-and prints the token alone to standard output. Nobody can find it out again.
+		Long: `Makes a random token, adds its hash to the file, which is created if needed, and prints the
+token alone to standard output. It cannot be shown again.
 
-What manages the cluster is for admins bound to it. Of one tenant, an admin may do what
-read-write may and no more.`,
+Only an admin token bound to the cluster can manage it. An admin token bound to a tenant has
+the rights of read-write.`,
 		Example: `  tiercel token create --name ops --role admin --cluster
   tiercel token create --name ci --role read-only --tenant acme --expires 2027-01-31
   TIERCEL_TOKEN=$(tiercel token create --name me --role read-write --tenant acme)`,
@@ -130,7 +129,7 @@ read-write may and no more.`,
 	completeFlag(cmd, "role", "read-only", "read-write", "admin", "link")
 	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
 	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
-	flags.StringVar(&expires, "expires", "", "`WHEN` it ends: a time, a day, or how long from now such as 90d or 12h (default: never)")
+	flags.StringVar(&expires, "expires", "", "`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
 	addOutput(flags, &output)
 	return cmd
 }
@@ -181,7 +180,8 @@ func (a *app) listTokensCommand() *command {
 	cmd := &command{
 		Use: "list", Short: "Check a token file and show what is in it",
 		Long: `Reads the file as a server would, says everything that is wrong with it, and shows the
-tokens by name: their roles, what they are bound to and when they end. No token itself.`,
+tokens by name: their roles, what they are bound to and when they expire. It shows no
+secrets.`,
 		Example: "  tiercel token list\n  tiercel token list --file /etc/tiercel/tokens.yaml --output json",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
@@ -238,10 +238,10 @@ func (a *app) revokeTokenCommand() *command {
 	var file, output string
 	cmd := &command{
 		Use: "revoke NAME", Short: "Take a token out of the file; servers that read it refuse the token within seconds",
-		Long: `Removes the token of that name from the file. Each node reads its own copy: give the
-file to all of them, or the token is good where the old one lies. A node that has read it says
-so in its audit log ('tiercel audit --action "reload tokens"'), and who comes with the token
-then is there, too ('tiercel audit --outcome unauthenticated').`,
+		Long: `Removes the token of that name from the file. Each node reads its own copy: give the file to
+all of them, or the token stays valid on nodes with the old file. A node's audit log records
+the reload ('tiercel audit --action "reload tokens"') and later uses of the token
+('tiercel audit --outcome unauthenticated').`,
 		Example: "  tiercel token revoke trainer\n  tiercel token revoke trainer --file /etc/tiercel/tokens.yaml",
 		Args:    wantArgs(1, 1, "one NAME"),
 		RunE: func(_ *command, args []string) error {

@@ -40,12 +40,12 @@ func (a *app) workersCommand() *command {
 		Use:   "workers",
 		Short: "List the data workers of the cluster",
 		Long: `Lists every worker of the cluster with its state, its role in the log (master, voter,
-learner or none), its disk, and how far its copies are behind. Names of workers, which
-other verbs take, are in the first column. A worker from which nothing is heard is
-degraded, then down: its copies are made anew elsewhere, and it is welcome when it comes
-back. (In JSON it is unreachable, and decommissioned once all its copies are replaced.)
-While there is no master each node is asked whether it answers. Workers that were removed
-are left out without --all; --output json has them, too, with the state left.`,
+learner or none), its disk, and how far its copies are behind. Names of workers, which other
+verbs take, are in the first column. A worker that misses heartbeats is degraded, then down.
+Its copies are rebuilt elsewhere, and it may rejoin at any time. (In JSON it is unreachable,
+and decommissioned once all its copies are replaced.) While there is no master each node is
+asked whether it answers. Workers that were removed are left out without --all; --output
+json has them, too, with the state left.`,
 		Example: "  tiercel workers\n  tiercel workers show n-0123456789abcdef\n  tiercel workers --output json | jq '.workers[].state'",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
@@ -79,7 +79,7 @@ are left out without --all; --output json has them, too, with the state left.`,
 		},
 	}
 	r.addTo(cmd.Flags())
-	cmd.Flags().BoolVar(&all, "all", false, "also those that were removed")
+	cmd.Flags().BoolVar(&all, "all", false, "include removed workers")
 	cmd.AddCommand(a.showWorkerCommand(), a.removeWorkerCommand(), a.releaseBrakeCommand())
 	return cmd
 }
@@ -261,11 +261,11 @@ func (a *app) removeWorkerCommand() *command {
 	cmd := &command{
 		Use:   "remove WORKER",
 		Short: "Take a worker out of the cluster for good",
-		Long: `Takes a worker out of the cluster for good: its id is refused from then on, and it
-ends when it hears of it. Refused while it holds the only verified copy of
-anything in use; --force removes it all the same, and what only it held is lost: the
-answer says how much.
-'tiercel drain' empties it before. What the cluster cannot give without it is printed.`,
+		Long: `Takes a worker out of the cluster for good: its id is refused from then on, and its process
+stops when it learns of the removal. Empty it first with 'tiercel drain'. The command is
+refused while the worker holds the only verified copy of any live data. --force removes it
+anyway and reports how much is lost. Shortages that the removal causes are printed as
+warnings.`,
 		Example: "  tiercel workers remove n-0123456789abcdef",
 		Args:    wantArgs(1, 1, "one WORKER"),
 		RunE: func(c *command, args []string) error {
@@ -301,7 +301,7 @@ answer says how much.
 		},
 	}
 	r.addTo(cmd.Flags())
-	cmd.Flags().BoolVar(&force, "force", false, "also when it is the only holder of something, which is lost then")
+	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
 	return cmd
 }
 

@@ -87,7 +87,7 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseDir(&s.DataDir, v) }},
 	{name: "http", value: "127.0.0.1:8880", usage: "`HOST:PORT` of the HTTP API; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.HTTP, v) }},
-	{name: "s3", value: DefaultS3, usage: "`HOST:PORT` of the S3 interface, or off; port 0 picks a free one; if another node of this machine has the default port, this one does without",
+	{name: "s3", value: DefaultS3, usage: "`HOST:PORT` of the S3 interface, or off; port 0 picks a free one; if another node of this machine has the default port, S3 stays off",
 		parse: func(s *Server, v string) error { return parseS3(&s.S3, v) }},
 	{name: "s3-domain", usage: "`DOMAIN` whose subdomains are buckets, too: s3.example.com for https://BUCKET.s3.example.com/KEY",
 		parse: func(s *Server, v string) error { return parseLabel(&s.S3Domain, v) }},
@@ -108,9 +108,9 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseName(&s.Discovery.Name, v) }},
 	{name: "found", value: "false", boolean: true, usage: "with discovery: found a new cluster if nobody is registered; for exactly one node",
 		parse: func(s *Server, v string) error { return parseBool(&s.Discovery.Found, v) }},
-	{name: "failover", value: "true", boolean: true, usage: "let three or five nodes vote, so that a dead master is replaced; counts when a cluster is founded",
+	{name: "failover", value: "true", boolean: true, usage: "let three or five nodes vote, so that a dead master is replaced; used only when a cluster is founded",
 		parse: func(s *Server, v string) error { return parseBool(&s.Failover, v) }},
-	{name: "license", usage: "`FILE` with a signed licence; a new cluster begins with it; the cluster of a node that was taken in takes it if it is newer than its own",
+	{name: "license", usage: "`FILE` with a signed licence; used to found a cluster, or installed after joining if it is newer than the cluster's",
 		parse: func(s *Server, v string) error { s.License = v; return nil }},
 	{name: "disk-type", value: "auto", usage: "`TYPE` of the disk: auto, nvme, ssd or hdd",
 		parse: func(s *Server, v string) error { return parseOneOf(&s.DiskType, v, "auto", "nvme", "ssd", "hdd") }},
@@ -130,7 +130,7 @@ var settings = []setting{
 		parse: func(s *Server, v string) error {
 			return parseInterval(&s.MasterHeartbeatInterval, v, minHeartbeat, maxMasterHeartbeat)
 		}},
-	{name: "journal-interval", value: "2s", usage: "`DURATION` between two pieces of the commit journal that 'tiercel recover' reads, 100ms to 1h; counts on the master",
+	{name: "journal-interval", value: "2s", usage: "`DURATION` between two pieces of the commit journal that 'tiercel recover' reads, 100ms to 1h; the master's value applies",
 		parse: func(s *Server, v string) error {
 			return parseInterval(&s.JournalInterval, v, minJournal, maxJournal)
 		}},
