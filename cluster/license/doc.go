@@ -5,15 +5,13 @@
 // import it. This package refuses with license_denied, naming the feature and the lowest level that has it.
 //
 // Invariants:
-//   - What is allowed depends on the log's row alone. A clock has a say only as a field
-//     of a command, and the row keeps the highest time that any of them brought: a clock
-//     that was moved back revives nothing. Only a licence that was issued after all those
-//     that were ever installed tells the time anew, because its issuer signed it.
-//   - The time of a command is what most clocks of the cluster say. A leap ahead is taken
-//     back when they go back within a day, and what ended by it goes on.
-//   - A licence that has expired by the log's word is the level free.
-//   - Nothing here is asked for reads, deletes, repair, drain, export, or a worker that
-//     is registered already.
+//   - A grant depends only on the licence row. Time enters only as a field of a command, and the row keeps the highest
+//     time seen, so setting a clock back revives no licence. Only a licence issued later than all earlier ones resets
+//     that time.
+//   - A command's time comes from the majority of the cluster's clocks. A leap ahead is undone, with any expiry that it
+//     caused, if the clocks go back within a day.
+//   - Once its expiry is logged, a licence has the level free.
+//   - The licence is never checked for reads, deletes, repair, drain, export, or a registered worker.
 //
 // Read first: table.go (levels and features), rule.go (what a row allows, and when).
 //

@@ -22,7 +22,8 @@ ca.key where certificates are made, and nowhere else. A node gets ca.crt and its
 two files; clients get ca.crt.
 
 Nodes accept each other only with a certificate that this authority has signed and marked as
-a node's. If another tool makes it, it needs the alternative name URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
+a node's. If another tool makes it, it needs the alternative name
+URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
 		Example: `  tiercel certs init-ca
   tiercel certs node node-1 --names node-1.example,10.0.0.11
   tiercel server --tls-ca tiercel-certs/ca.crt --tls-cert tiercel-certs/node-1.crt --tls-key tiercel-certs/node-1.key
