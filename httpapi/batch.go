@@ -36,7 +36,9 @@ const (
 type batchRequest struct {
 	tenant, prefix, format string
 	tier                   model.Tier
-	size                   int64 // of the body, or -1
+	size                   int64  // of the body, or -1
+	key                    string // begins the idempotency key of each item; empty: they have none
+	onlyFailures           bool
 }
 
 // batchDecoder reads the items of a body. A bad item carries its own error, and decoding continues. An error from next
@@ -56,7 +58,7 @@ func (c *call) postBatch() error {
 	ctx, cancel := c.context(c.putTime(req.size))
 	defer cancel()
 	b, part := c.openBody(req.size), credit.For(req.size)
-	a := &batchAnswer{id: append([]byte(nil), c.id...), spool: c.s.newSpool(part)}
+	a := &batchAnswer{id: append([]byte(nil), c.id...), spool: c.s.newSpool(part), onlyFailures: req.onlyFailures}
 	in := &batchBody{body: b, batch: req, answer: a, memory: share{of: &c.s.batches, part: part}}
 	defer in.memory.close()
 	if err = in.open(); err == nil {
@@ -85,7 +87,7 @@ func (c *call) expectBatch() error {
 
 // readBatch reads everything but the body.
 func (c *call) readBatch() (req batchRequest, err error) {
-	q, err := strictQuery(c.query, "prefix", "tier")
+	q, err := strictQuery(c.query, "prefix", "tier", "answer")
 	if err != nil {
 		return req, err
 	}
@@ -106,8 +108,8 @@ func (c *call) readBatch() (req batchRequest, err error) {
 	if err = c.readPlainContent(); err != nil {
 		return req, err
 	}
-	if len(c.h.meta) > 0 || c.h.ifMatch != nil || c.h.ifNoneMatch != nil || c.h.checksum != nil || len(c.digests) > 0 || c.h.idempotencyKey != nil {
-		return req, badHeader("X-Meta-*, If-Match, If-None-Match, Idempotency-Key and checksums are about one file; store it with PUT")
+	if len(c.h.meta) > 0 || c.h.conditional() {
+		return req, badHeader("X-Meta-* and conditions such as If-Match are about one file; store it with PUT")
 	}
 	if req.size, err = c.bodySize(); err != nil {
 		return req, err
@@ -115,7 +117,8 @@ func (c *call) readBatch() (req batchRequest, err error) {
 	if req.size > model.MaxContentBytes {
 		return req, errContentTooLarge(req.size)
 	}
-	return req, nil
+	err = c.readBatchOptions(q, &req)
+	return req, err
 }
 
 // batchTier is the tier of items that name none: ?tier, or the header that PUT takes.
@@ -142,10 +145,12 @@ type batchBody struct {
 	answer  *batchAnswer
 	in      *bufio.Reader
 	decoder batchDecoder
+	from    io.Reader // that in reads
+	items   int       // decoded so far
 }
 
 // open prepares the decoder.
-func (b *batchBody) open() error {
+func (b *batchBody) open() (err error) {
 	size := decodeBytes
 	if b.batch.size >= largeBody {
 		size = largeDecodeBytes
@@ -153,7 +158,10 @@ func (b *batchBody) open() error {
 	if err := b.memory.take(2 * int64(size)); err != nil {
 		return err
 	}
-	b.in = bufio.NewReaderSize(b.body, size)
+	if b.from, err = b.verified(); err != nil {
+		return err
+	}
+	b.in = bufio.NewReaderSize(b.from, size)
 	switch b.batch.format {
 	case typeTar:
 		b.decoder = newTarDecoder(b.in, b.batch)
@@ -171,13 +179,21 @@ func (b *batchBody) next() (*model.BatchItem, error) {
 	if b.answer.spool.lost != nil {
 		return nil, b.answer.spool.lost
 	}
-	return b.decoder.next()
+	it, err := b.decoder.next()
+	if err == nil && b.batch.key != "" {
+		it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items)
+	}
+	b.items++
+	return it, err
 }
 
 // at is how many bytes of the body have been decoded.
 func (b *batchBody) at() int64 {
 	if b.in == nil {
 		return 0
+	}
+	if held, ok := b.from.(*bytes.Reader); ok {
+		return b.body.read - int64(held.Len()+b.in.Buffered())
 	}
 	return b.body.read - int64(b.in.Buffered())
 }
@@ -208,16 +224,21 @@ func (b *batchBody) explain(err error) error {
 type batchAnswer struct {
 	id            []byte
 	spool         *spool
-	text          []byte // about the newest item
+	text          []byte // about the newest item that is listed; nil: none is
 	items, stored int
+	onlyFailures  bool
 	listed        int // items whose outcome is in the memory of the spool, and cannot be lost
 }
 
 // add appends the outcome of one item.
 func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err error) {
 	a.items++
+	if err = putError(reply, err); err == nil && a.onlyFailures {
+		a.stored++
+		return
+	}
 	text := append(a.text[:0], `{"items":[`...)
-	if index > 0 {
+	if a.text != nil {
 		text = append(a.text[:0], ',')
 	}
 	text = append(text, `{"index":`...)
@@ -225,7 +246,7 @@ func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err 
 	text = append(text, `,"path":`...)
 	text = appendJSONString(text, path)
 	text = append(text, `,"status":`...)
-	if err = putError(reply, err); err != nil {
+	if err != nil {
 		e := clientError(err)
 		text = appendJSONUint(text, uint64(statuses[e.Code].status))
 		text = append(text, ',')
@@ -248,7 +269,7 @@ func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err 
 func (c *call) answerBatch(a *batchAnswer, err error) {
 	status := fasthttp.StatusOK
 	text := a.text[:0]
-	if a.items == 0 {
+	if a.text == nil {
 		text = append(text, `{"items":[`...)
 	}
 	text = append(text, `],"stored":`...)

@@ -35,7 +35,7 @@ func (g *fakeGateway) PutBatch(_ context.Context, req *model.BatchRequest, answe
 			}
 			return model.Errorf(model.CodeInvalidArgument, "read body", "the body ended after %d of %d bytes of the item", n, it.Size)
 		}
-		reply, err := g.store(&model.PutRequest{Tenant: req.Tenant, Path: it.Path, Tier: it.Tier}, content)
+		reply, err := g.store(&model.PutRequest{Tenant: req.Tenant, Path: it.Path, Tier: it.Tier, Meta: it.Meta}, content)
 		answer(i, it.Path, reply, err)
 	}
 }

@@ -4,18 +4,17 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/internal/credit"
 	"tiercel/messages"
 )
@@ -42,12 +41,13 @@ func (c *call) readFiles() error {
 		return err
 	}
 	held := share{of: &c.s.batches, part: credit.Small} // a client may stall while it reads the answer
-	paths, err := c.readPaths(&held)
+	paths, ranges, err := c.readPaths(&held)
 	if err == nil {
 		err = held.take(2 * crowdedPieceBytes)
 	}
 	st := &tarStream{s: c.s, tenant: tenant, paths: paths, held: held, route: c.route, start: c.start, id: string(c.id)}
 	st.base = c.base()
+	st.ranges = ranges
 	if err == nil {
 		err = st.lookAhead()
 	}
@@ -73,7 +73,7 @@ func (c *call) readFiles() error {
 }
 
 // readPaths reads the body: {"paths":[…]}.
-func (c *call) readPaths(held *share) ([]string, error) {
+func (c *call) readPaths(held *share) ([]string, []api.BatchRange, error) {
 	size, err := c.bodySize()
 	if err == nil && size > maxPathsBytes {
 		err = errPathsTooLarge()
@@ -82,16 +82,16 @@ func (c *call) readPaths(held *share) ([]string, error) {
 		err = c.readPlainContent()
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	b := c.openBody(size)
 	text, err := readGrowing(b, maxPathsBytes, &growing{memory: held})
 	b.close()
 	switch fault := b.fault("; nothing was read"); {
 	case fault != nil:
-		return nil, fault
+		return nil, nil, fault
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	}
 	return decodePaths(text)
 }
@@ -120,62 +120,23 @@ func readGrowing(r io.Reader, limit int, g *growing) ([]byte, error) {
 	}
 }
 
-// decodePaths reads {"paths":["/a",…]} and nothing else. A path that no file can have
-// refuses the request.
-func decodePaths(text []byte) ([]string, error) {
-	if !utf8.Valid(text) || loneSurrogate(text) {
-		return nil, badJSON("the body is not valid UTF-8 JSON")
-	}
-	dec := json.NewDecoder(bytes.NewReader(text))
-	for _, want := range []json.Token{json.Delim('{'), "paths", json.Delim('[')} {
-		if t, err := dec.Token(); err != nil || t != want {
-			return nil, badJSON("the body must be {\"paths\":[…]}; it is not near byte %d", dec.InputOffset())
-		}
-	}
-	var paths []string
-	for dec.More() {
-		t, err := dec.Token()
-		path, ok := t.(string)
-		switch {
-		case err != nil || !ok:
-			return nil, badJSON("path %d is no JSON string, near byte %d", len(paths), dec.InputOffset())
-		case len(paths) == model.MaxBatchReadPaths:
-			return nil, model.Errorf(model.CodeTooLarge, "read body", "at most %d paths are read at once; ask for the rest in another request", model.MaxBatchReadPaths)
-		}
-		if err := model.CheckStoredPath(path); err != nil {
-			return nil, badJSON("path %d (%s): %s", len(paths), clip(path), messageOf(err))
-		}
-		paths = append(paths, path)
-	}
-	for _, want := range []json.Token{json.Delim(']'), json.Delim('}')} {
-		if t, err := dec.Token(); err != nil || t != want {
-			return nil, badJSON("the body must be {\"paths\":[…]}; it is not near byte %d", dec.InputOffset())
-		}
-	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, badJSON("the body goes on after its JSON object")
-	}
-	if len(paths) == 0 {
-		return nil, badJSON("the list \"paths\" is empty")
-	}
-	return paths, nil
-}
-
 // tarStream is the body of a POST /batch/read, made as the client takes it.
 type tarStream struct {
 	base context.Context // of the request
 
 	s      *Server
 	tenant string
-	paths  []string   // not looked up yet
-	ahead  []foundRow // looked up
-	lost   error      // why the catalog does not answer any more
+	paths  []string         // not looked up yet
+	ranges []api.BatchRange // of the entries to come; the last one holds for all that follow
+	ahead  []foundRow       // looked up
+	lost   error            // why the catalog does not answer any more
 
 	out  bytes.Buffer // made, not sent yet
 	tar  *tar.Writer
 	buf  *[]byte
 	src  *source // the file under way, or nil
 	at   int64   // in it
+	end  int64   // of its range
 	over bool
 	held share
 
@@ -263,12 +224,11 @@ func (st *tarStream) more() error {
 
 // piece adds the next piece of the file under way.
 func (st *tarStream) piece() error {
-	size := int64(st.src.row.SizeBytes)
-	if st.at == size {
+	if st.at == st.end {
 		st.src = nil
 		return nil
 	}
-	piece, err := st.read(st.src, st.at, size)
+	piece, err := st.read(st.src, st.at, st.end)
 	if err != nil {
 		return err
 	}
@@ -287,10 +247,17 @@ func (st *tarStream) read(src *source, from, to int64) ([]byte, error) {
 // can no longer be reported.
 func (st *tarStream) entry(f foundRow) error {
 	var first []byte
+	var wanted api.BatchRange
+	if len(st.ranges) > 0 {
+		wanted = st.ranges[0]
+	}
+	if len(st.ranges) > 1 {
+		st.ranges = st.ranges[1:]
+	}
 	for tries := 1; f.err == nil; tries++ {
-		st.src, st.at = &source{gw: st.s.gw, tenant: st.tenant, path: f.path, row: f.stat.Row}, 0
-		if size := int64(f.stat.Row.SizeBytes); size > 0 {
-			first, f.err = st.read(st.src, 0, size)
+		st.src = &source{gw: st.s.gw, tenant: st.tenant, path: f.path, row: f.stat.Row}
+		if st.at, st.end, f.err = cutRange(wanted, int64(f.stat.Row.SizeBytes)); st.at < st.end {
+			first, f.err = st.read(st.src, st.at, st.end)
 		}
 		if !errors.Is(f.err, errVersionGone) {
 			break
@@ -315,11 +282,11 @@ func (st *tarStream) entry(f foundRow) error {
 		return st.tar.WriteHeader(h)
 	}
 	row := st.src.row
-	h.Size, h.ModTime = int64(row.SizeBytes), lastModified(row)
+	h.Size, h.ModTime = st.end-st.at, lastModified(row)
 	if err := st.tar.WriteHeader(h); err != nil {
 		return err
 	}
-	st.at = int64(len(first))
+	st.at += int64(len(first))
 	_, err := st.tar.Write(first)
 	return err
 }

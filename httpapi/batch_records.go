@@ -14,7 +14,7 @@ import (
 )
 
 // maxRecordBytes fits a record at its limits.
-const maxRecordBytes = model.MaxExtentBytes + model.MaxPathBytes + 256
+const maxRecordBytes = model.MaxExtentBytes + model.MaxPathBytes + 2*model.MaxMetaBytes
 
 // recordsDecoder reads messages.BatchRecord, each prefixed with its length as a varint, as protodelim writes them.
 // Protodelim itself would allocate the declared length at once; here the buffer grows as data arrives. A record that
@@ -78,5 +78,9 @@ func (d *recordsDecoder) decode(message []byte) *model.BatchItem {
 	case len(r.Data) > model.MaxExtentBytes:
 		return &model.BatchItem{Path: clip(r.Path), Err: errItemTooLarge(int64(len(r.Data)))}
 	}
-	return d.batch.item(r.Path, model.Tier(r.Tier), int64(len(r.Data)), bytes.NewReader(r.Data))
+	it := d.batch.item(r.Path, model.Tier(r.Tier), int64(len(r.Data)), bytes.NewReader(r.Data))
+	if it.Err == nil {
+		it.Err = describeItem(it, &r)
+	}
+	return it
 }

@@ -260,10 +260,10 @@ func TestBatch_IsRefusedBeforeItsBody(t *testing.T) {
 		"?a=1":          {"Content-Type: application/json"},
 		"":              nil,
 		"?":             {"Content-Type: " + typeTar, "If-Match: *"},
-		"?&":            {"Content-Type: " + typeTar, "Idempotency-Key: x"},
+		"?&":            {"Content-Type: " + typeTar, "Idempotency-Key: x y"},
 		"?&&":           {"Content-Type: " + typeTar, "X-Meta-A: x"},
 		"?&&&":          {"Content-Type: " + typeTar, "Content-Encoding: gzip"},
-		"?&&&&&":        {"Content-Type: " + typeTar, "Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg=="},
+		"?&&&&&":        {"Content-Type: " + typeTar, "Content-MD5: 1B2M"},
 		"?&&&&":         {"Content-Type: " + typeTar, "X-Tenant-ID: _tiercel"},
 	} {
 		wantError(t, w.do("POST", batchURL+query, strings.NewReader("x"), headers...), 400, "invalid_argument")

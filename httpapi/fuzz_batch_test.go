@@ -77,7 +77,7 @@ func FuzzBatchPaths(f *testing.F) {
 	f.Add([]byte(`{"paths":["/a","/b"]}`))
 	f.Add([]byte(`{"paths":[null,{}]}[`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		paths, err := decodePaths(raw)
+		paths, _, err := decodePaths(raw)
 		if err != nil {
 			require.Contains(t, []model.Code{model.CodeInvalidArgument, model.CodeTooLarge}, model.CodeOf(err))
 			return

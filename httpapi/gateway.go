@@ -35,6 +35,8 @@ type Gateway interface {
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	Move(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error)
 	Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error)
+	// Compose makes one file of several without copying them.
+	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Retier(ctx context.Context, req *model.RetierRequest) (*model.RetierResult, error)
 	// Ask sends an operator's request (messages.OperatorRequest) to the master and returns its reply,
 	// or the error in it.

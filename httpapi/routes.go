@@ -49,8 +49,15 @@ func storageRoutes() []declaration {
 		{"POST", "/rollback", needWrite, (*call).rollBack, json},
 		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
 		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
+		{"POST", "/uploads", needWrite, (*call).beginUpload, nil},
+		{"GET", "/uploads", needRead, (*call).listUploads, nil},
+		{"GET", "/uploads/{id}", needRead, (*call).showUpload, nil},
+		{"PUT", "/uploads/{id}", needWrite, (*call).putPart, (*call).expectPart},
+		{"DELETE", "/uploads/{id}", needWrite, (*call).abortUpload, nil},
+		{"POST", "/uploads/{id}/complete", needWrite, (*call).completeUpload, json},
+		{"POST", "/batch/stat", needRead, (*call).statFiles, nil},
 		{"POST", "/batch", needWrite, (*call).postBatch, (*call).expectBatch},
-		{"POST", "/batch/read", needRead, (*call).readFiles, json}, // POST for its list of paths; it changes nothing
+		{"POST", "/batch/read", needRead, (*call).readFiles, nil}, // POST for its list of paths; it changes nothing
 		{"GET", "/cluster/status", needWatch, (*call).clusterStatus, nil},
 		{"GET", "/cluster/events", needWatch, (*call).listEvents, nil},
 		{"GET", "/cluster/history", needWatch, (*call).showHistory, nil},
@@ -112,6 +119,7 @@ func (s *Server) otherRoutes() []declaration {
 		{"GET", "/readyz", needNothing, (*call).ready, nil},
 		{"HEAD", "/readyz", needNothing, (*call).ready, nil},
 		{"GET", "/metrics", needWatch, s.metricsHandler(), nil},
+		{"GET", "/batch.proto", needToken, (*call).batchSchema, nil},
 		{"GET", "/openapi.json", needToken, (*call).openAPI, nil},
 		{"GET", "/", needNothing, (*call).dashboard, nil},
 	}

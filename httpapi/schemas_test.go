@@ -27,12 +27,15 @@ var (
 		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{}, api.PlacedVolume{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
 		api.VersionListing{}, api.VersioningRules{}, api.Founding{},
+		api.VersionListing{}, api.VersioningRules{},
+		api.Upload{}, api.UploadPart{}, api.UploadList{}, api.FileDetails{}, api.FileDetailsList{},
 		api.Link{}, api.LinkList{}, api.LinkAmount{}, api.LinkCopy{}, api.LinkComparison{}, api.LinkRemoval{},
 		api.LinkFile{}, api.LinkFileList{},
 	}
 	requests = []any{
 		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{}, api.RebalanceRequest{}, api.JobRequest{},
 		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.Rollback{}, api.LinkRequest{}, api.LinkChange{},
+		api.UploadCompletion{}, api.BatchRange{}, api.BatchStat{},
 		api.Config{}, // the schema is that of the change, too, in which every setting may be left out
 	}
 )

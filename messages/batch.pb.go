@@ -30,6 +30,8 @@ type BatchRecord struct {
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`  // joined to the prefix of the request
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`  // the content of the file; absent: an empty one
 	Tier          uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"` // 1, 2 or 3; 0: as the request or the path says
+	ContentType   string                 `protobuf:"bytes,4,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	Meta          map[string]string      `protobuf:"bytes,5,rep,name=meta,proto3" json:"meta,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as X-Meta-* headers, without that prefix
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -85,15 +87,34 @@ func (x *BatchRecord) GetTier() uint32 {
 	return 0
 }
 
+func (x *BatchRecord) GetContentType() string {
+	if x != nil {
+		return x.ContentType
+	}
+	return ""
+}
+
+func (x *BatchRecord) GetMeta() map[string]string {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
 var File_messages_batch_proto protoreflect.FileDescriptor
 
 const file_messages_batch_proto_rawDesc = "" +
 	"\n" +
-	"\x14messages/batch.proto\x12\x10tiercel.batch.v1\"I\n" +
+	"\x14messages/batch.proto\x12\x10tiercel.batch.v1\"\xe2\x01\n" +
 	"\vBatchRecord\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
-	"\x04tier\x18\x03 \x01(\rR\x04tierB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x04tier\x18\x03 \x01(\rR\x04tier\x12!\n" +
+	"\fcontent_type\x18\x04 \x01(\tR\vcontentType\x12;\n" +
+	"\x04meta\x18\x05 \x03(\v2'.tiercel.batch.v1.BatchRecord.MetaEntryR\x04meta\x1a7\n" +
+	"\tMetaEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_batch_proto_rawDescOnce sync.Once
@@ -107,16 +128,18 @@ func file_messages_batch_proto_rawDescGZIP() []byte {
 	return file_messages_batch_proto_rawDescData
 }
 
-var file_messages_batch_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_messages_batch_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_messages_batch_proto_goTypes = []any{
 	(*BatchRecord)(nil), // 0: tiercel.batch.v1.BatchRecord
+	nil,                 // 1: tiercel.batch.v1.BatchRecord.MetaEntry
 }
 var file_messages_batch_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	1, // 0: tiercel.batch.v1.BatchRecord.meta:type_name -> tiercel.batch.v1.BatchRecord.MetaEntry
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_messages_batch_proto_init() }
@@ -130,7 +153,7 @@ func file_messages_batch_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_batch_proto_rawDesc), len(file_messages_batch_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

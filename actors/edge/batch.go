@@ -67,6 +67,9 @@ type item struct {
 	tier     model.Tier
 	from, to int
 	err      error
+
+	contentType, key string
+	meta             map[string]string
 }
 
 type groupOutcome struct {
@@ -205,7 +208,9 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 			return bodyError(err)
 		}
 	}
-	b.group.items = append(b.group.items, item{path: it.Path, tier: it.Tier, from: from, to: to})
+	b.group.items = append(b.group.items, item{
+		path: it.Path, tier: it.Tier, from: from, to: to, contentType: it.ContentType, key: it.IdempotencyKey, meta: it.Meta,
+	})
 	return nil
 }
 
@@ -230,7 +235,10 @@ func (b *batching) putAlone(it *model.BatchItem, body io.Reader) error {
 		return err
 	}
 	watched := &watchedBody{from: body}
-	reply, err := b.client.put(b.ctx, &model.PutRequest{Tenant: b.req.Tenant, Path: it.Path, Tier: it.Tier, Size: it.Size, Body: watched}, 0, b.from)
+	reply, err := b.client.put(b.ctx, &model.PutRequest{
+		Tenant: b.req.Tenant, Path: it.Path, Tier: it.Tier, Size: it.Size, Body: watched,
+		ContentType: it.ContentType, Meta: it.Meta, IdempotencyKey: it.IdempotencyKey,
+	}, 0, b.from)
 	if watched.err != nil {
 		return bodyError(watched.err)
 	}
@@ -314,6 +322,7 @@ func (g *group) puts(tenant string) []*messages.Put {
 		put, file := &puts[i], &files[i]
 		file.Tenant, file.Path, file.TierAsked = tenant, it.path, uint32(it.tier)
 		file.SizeBytes, file.Crc32C = uint64(len(body)), crc32.Checksum(body, castagnoli)
+		file.ContentType, file.Meta, put.IdempotencyKey = it.contentType, it.meta, it.key
 		put.Body, put.File = body, file
 		out = append(out, put)
 	}
@@ -368,7 +377,7 @@ func (b *batching) await() error {
 			if stored = stored || err == nil; model.CodeOf(err) == model.CodeNoMaster {
 				fatal = err
 			}
-			b.answerNext(it.path, replies[0], err)
+			b.answerNext(it.path, b.client.complete(b.ctx, b.req.Tenant, it.path, replies[0]), err)
 			replies = replies[1:]
 		}
 	}

@@ -260,7 +260,7 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 		return nil, err
 	}
 	p.finished = true
-	return p.complete(ctx, reply), nil
+	return p.client.complete(ctx, p.req.Tenant, p.req.Path, reply), nil
 }
 
 func (p *putting) finishUpload(ctx context.Context) (*messages.PutReply, error) {
@@ -282,12 +282,12 @@ func (p *putting) finishUpload(ctx context.Context) (*messages.PutReply, error) 
 // complete adds the volumes to a reply about a write that an earlier request with the same idempotency key made: only
 // the catalog knows them. The write itself is done, so this is a separate read, which may take as long as there is no
 // master.
-func (p *putting) complete(ctx context.Context, reply *messages.PutReply) *messages.PutReply {
+func (c *Client) complete(ctx context.Context, tenant, path string, reply *messages.PutReply) *messages.PutReply {
 	if !reply.Earlier {
 		return reply
 	}
 	reply.Row.Extents, reply.Volumes = nil, nil // where this request's content went, to which nothing refers
-	s, err := p.client.Stat(ctx, p.req.Tenant, p.req.Path, true)
+	s, err := c.Stat(ctx, tenant, path, true)
 	switch {
 	case err == nil && s.Row.Version == reply.Result.Version:
 		reply.Row, reply.Volumes = s.Row, s.Volumes

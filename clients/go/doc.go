@@ -8,7 +8,8 @@
 //	defer c.Close()
 //	receipt, err := c.Put(ctx, "/models/a.bin", tiercel.BytesSource(weights), tiercel.PutOptions{})
 //
-// A Writer stores many small files quickly, and Gather reads them.
+// A Writer stores many small files quickly, and Gather reads them. UploadFile and BeginUpload store a large file in
+// parts, and resume after a crash.
 //
 // Answers are types of tiercel/httpapi/api; KeepRaw gives their JSON, too. Errors are a
 // *model.Error of tiercel/cluster/model, and model.CodeOf returns their code, such as
@@ -23,8 +24,8 @@
 // a server is not retried if nobody listens there: the address is wrong more often than the server restarts.
 //
 // There is a limit to that: the cluster remembers only the last 10,000 keys of a tenant, and
-// batches and deletes have none. A repeat after a lost answer can therefore undo what another
-// client has done to the same path in between.
+// deletes and a Writer's batches have none. A repeat after a lost answer can therefore undo what
+// another client has done to the same path in between.
 //
 // With several servers the next attempt goes at once to another one; there is a pause only
 // when all have failed. All calls then stay with the server that answers. With Options.Learn

@@ -102,7 +102,10 @@ func entries(p api.Listing) iter.Seq[Entry] {
 func (c *Client) Delete(ctx context.Context, path string) error { return c.remove(ctx, path, nil) }
 
 func (c *Client) remove(ctx context.Context, path string, query url.Values) error {
-	k := &call{op: "rm " + path, method: http.MethodDelete, path: "/files" + path, query: query}
+	return c.delete(ctx, &call{op: "rm " + path, method: http.MethodDelete, path: "/files" + path, query: query})
+}
+
+func (c *Client) delete(ctx context.Context, k *call) error {
 	whole, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	perhapsDone := false

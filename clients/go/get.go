@@ -25,6 +25,8 @@ type Info struct {
 	Tier           string
 	Version        string
 	ModifiedAt     time.Time
+	ContentType    string
+	Meta           map[string]string // X-Meta-*, names in lower case and without the prefix
 }
 
 // Sink takes a download in order. Restart discards what has been written, to
@@ -241,6 +243,12 @@ func infoOf(op string, resp *http.Response) (Info, error) {
 	info := Info{
 		SizeBytes: resp.ContentLength, ETag: h.Get("ETag"), ChecksumCRC32C: h.Get("X-Checksum-Crc32c"),
 		Tier: h.Get("X-Storage-Tier"), Version: h.Get("X-Storage-Version"),
+		ContentType: h.Get("Content-Type"), Meta: map[string]string{},
+	}
+	for header := range h {
+		if name, ok := strings.CutPrefix(header, "X-Meta-"); ok {
+			info.Meta[strings.ToLower(name)] = h.Get(header)
+		}
 	}
 	if at, err := http.ParseTime(h.Get("Last-Modified")); err == nil {
 		info.ModifiedAt = at

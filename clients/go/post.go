@@ -17,13 +17,7 @@ import (
 // were not stored, and the reason if the server cannot be written to any more. To send a file twice is harmless: it is
 // the same content.
 func (c *Client) post(ctx context.Context, o *WriterOptions, b *batch) (failed []FileError, broken error) {
-	k := &call{op: "write " + o.Prefix, method: http.MethodPost, path: "/batch", query: url.Values{}, header: http.Header{"Content-Type": {"application/vnd.tiercel.records"}}}
-	if o.Prefix != "" {
-		k.query.Set("prefix", o.Prefix)
-	}
-	if o.Tier != model.TierUnset {
-		k.query.Set("tier", strconv.Itoa(int(o.Tier)))
-	}
+	k := batchCall(o)
 	broken = c.repeat(ctx, k.op, true, func(number int) (bool, error) {
 		answer, err := c.postOnce(ctx, c.patience(number), k, b.body)
 		if err != nil {
@@ -43,6 +37,17 @@ func (c *Client) post(ctx context.Context, o *WriterOptions, b *batch) (failed [
 		}
 	}
 	return failed, broken
+}
+
+func batchCall(o *WriterOptions) *call {
+	k := &call{op: "write " + o.Prefix, method: http.MethodPost, path: "/batch", query: url.Values{}, header: http.Header{"Content-Type": {"application/vnd.tiercel.records"}}}
+	if o.Prefix != "" {
+		k.query.Set("prefix", o.Prefix)
+	}
+	if o.Tier != model.TierUnset {
+		k.query.Set("tier", strconv.Itoa(int(o.Tier)))
+	}
+	return k
 }
 
 func (c *Client) postOnce(ctx context.Context, patience time.Duration, k *call, body []byte) (answer api.BatchAnswer, err error) {

@@ -49,9 +49,21 @@ type PutOptions struct {
 	Tier        model.Tier        // TierUnset: the path decides
 	Meta        map[string]string // X-Meta-*, names without the prefix
 	ContentType string
+	// IfMatch stores the file only over the version with this ETag, or with "*" over any. IfNoneMatch "*" stores it only
+	// where there is none. Otherwise the error is precondition_failed.
+	IfMatch, IfNoneMatch string
 	// Progress is told of bytes sent; a negative count takes back those of an
-	// attempt that failed.
+	// attempt that failed. UploadFile calls it concurrently.
 	Progress func(bytes int64)
+}
+
+func (o *PutOptions) setConditions(h http.Header) {
+	if o.IfMatch != "" {
+		h.Set("If-Match", o.IfMatch)
+	}
+	if o.IfNoneMatch != "" {
+		h.Set("If-None-Match", o.IfNoneMatch)
+	}
 }
 
 // Put stores src at path and returns when the server has it, with a receipt
@@ -64,6 +76,12 @@ func (c *Client) Put(ctx context.Context, path string, src Source, o PutOptions)
 	if o.Progress == nil {
 		o.Progress = func(int64) {}
 	}
+	o.setConditions(k.header)
+	return c.sendContent(ctx, k, src, o.Progress)
+}
+
+// sendContent repeats a request with src as its body until the server confirms its size and checksum.
+func (c *Client) sendContent(ctx context.Context, k *call, src Source, progress func(int64)) (api.Receipt, error) {
 	if src.Size >= 0 && src.Size <= smallBytes {
 		content, err := readSmall(src)
 		if err != nil {
@@ -73,9 +91,9 @@ func (c *Client) Put(ctx context.Context, path string, src Source, o PutOptions)
 		src = BytesSource(content)
 	}
 	var receipt api.Receipt
-	err = c.repeat(ctx, k.op, true, func(number int) (bool, error) {
+	err := c.repeat(ctx, k.op, true, func(number int) (bool, error) {
 		var err error
-		receipt, err = c.putOnce(ctx, c.patience(number), *k, src, o.Progress)
+		receipt, err = c.putOnce(ctx, c.patience(number), *k, src, progress)
 		return false, finalIfSpent(err, src)
 	})
 	return receipt, err

@@ -27,12 +27,27 @@ type batchFile struct {
 const (
 	recordPath = 1<<3 | 2
 	recordData = 2<<3 | 2
+	recordType = 4<<3 | 2
+	recordMeta = 5<<3 | 2
+	entryName  = 1<<3 | 2 // of an entry of recordMeta
+	entryValue = 2<<3 | 2
 )
 
-// add appends a file. It keeps nothing of content.
-func (b *batch) add(path string, content []byte) {
-	front := binary.AppendUvarint(append(make([]byte, 0, len(path)+16), recordPath), uint64(len(path)))
-	front = append(append(front, path...), recordData)
+func appendField[T string | []byte](dst []byte, field byte, value T) []byte {
+	return append(binary.AppendUvarint(append(dst, field), uint64(len(value))), value...)
+}
+
+// add appends a file. It keeps nothing of its content.
+func (b *batch) add(f BatchFile) {
+	path, content := f.Path, f.Content
+	front := appendField(make([]byte, 0, 256), recordPath, path)
+	if f.ContentType != "" {
+		front = appendField(front, recordType, f.ContentType)
+	}
+	for name, value := range f.Meta {
+		front = appendField(front, recordMeta, appendField(appendField(nil, entryName, name), entryValue, value))
+	}
+	front = append(front, recordData)
 	front = binary.AppendUvarint(front, uint64(len(content)))
 	b.body = slices.Grow(b.body, len(front)+len(content)+binary.MaxVarintLen64)
 	b.body = binary.AppendUvarint(b.body, uint64(len(front)+len(content)))

@@ -109,7 +109,7 @@ func (w *Writer) Add(path string, content []byte) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.batch.add(path, content); len(w.batch.files) == 1 {
+	if w.batch.add(BatchFile{Path: path, Content: content}); len(w.batch.files) == 1 {
 		first := w.batch
 		time.AfterFunc(linger, func() {
 			w.mu.Lock()

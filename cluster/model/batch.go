@@ -20,4 +20,8 @@ type BatchItem struct {
 	// Body is read to Size or not at all. A read error, including an early io.EOF, ends the whole batch.
 	Body io.Reader
 	Err  error // why it cannot be stored; nil: it can
+
+	// As in PutRequest.
+	ContentType, IdempotencyKey string
+	Meta                        map[string]string
 }

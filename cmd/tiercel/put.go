@@ -14,6 +14,7 @@ func (a *app) putCommand() *command {
 		tier   string
 		meta   []string
 		follow bool
+		force  bool
 	)
 	cmd := &command{
 		Use:   "put SRC… DST",
@@ -28,7 +29,12 @@ go directly into DST. The SRC "-" is standard input.
 Every file is verified by its checksum, and tried again when the server is busy
 or the connection breaks, without being applied twice. Symlinks, pipes and devices
 are skipped unless they are named as SRC, or for symlinks --follow is given; empty
-directories leave nothing, because only files have paths.`,
+directories leave nothing, because only files have paths.
+
+After Ctrl-C or a crash, give the same command again. Files that are stored with the
+same size, time, mode and checksum are skipped, unless SRC is one single file. A file
+above 32 MiB goes on where it stopped; 'tiercel uploads' lists the unfinished ones.
+Modes and times are kept for 'tiercel get'. The content type follows from the name.`,
 		Example: `  tiercel put model.safetensors /models/
   tiercel put dataset /datasets/          # becomes /datasets/dataset/…
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…
@@ -40,7 +46,7 @@ directories leave nothing, because only files have paths.`,
 				return err
 			}
 			defer conn.Close()
-			o := transfer.PutOptions{Jobs: r.jobs, Follow: follow, Stdin: a.stdin}
+			o := transfer.PutOptions{Jobs: r.jobs, Follow: follow, Force: force, Stdin: a.stdin}
 			if o.Tier, err = parseTier(tier); err != nil {
 				return err
 			}
@@ -64,6 +70,7 @@ directories leave nothing, because only files have paths.`,
 	flags.StringVar(&tier, "tier", "", "`TIER` of the files: 1 or critical, 2 or important, 3 or rebuildable (default: by path)")
 	flags.StringArrayVar(&meta, "meta", nil, "`NAME=VALUE` kept with every file; may be repeated")
 	flags.BoolVar(&follow, "follow", false, "store what symlinks point to")
+	flags.BoolVar(&force, "force", false, "send unchanged files, too")
 	return cmd
 }
 

@@ -84,6 +84,9 @@ func sentence(verb string, moved bool, s transfer.Summary) string {
 	if moved && s.Seconds > 0 && s.Bytes > 0 {
 		out += fmt.Sprintf(" (%.1f MB/s)", float64(s.Bytes)/1e6/s.Seconds)
 	}
+	if s.Unchanged > 0 {
+		out += fmt.Sprintf(", %d unchanged", s.Unchanged)
+	}
 	if s.FailedFiles > 0 {
 		out += fmt.Sprintf(", %d failed", s.FailedFiles)
 	}

@@ -37,4 +37,34 @@ type BatchItem struct {
 // BatchRead names the files that POST /batch/read sends as a tar archive.
 type BatchRead struct {
 	Paths []string `json:"paths"` // 1 to 10,000
+	// Ranges has one range for each path, or one for all. Absent: the whole files.
+	Ranges []BatchRange `json:"ranges,omitempty"`
+}
+
+// BatchRange is a piece of a file. It ends with the file at the latest.
+type BatchRange struct {
+	OffsetBytes int64 `json:"offset_bytes,omitempty"`
+	LengthBytes int64 `json:"length_bytes,omitempty"` // 0: to the end
+}
+
+// BatchStat names the files that POST /batch/stat describes.
+type BatchStat struct {
+	Paths []string `json:"paths"` // 1 to 1,000
+}
+
+// FileDetailsList has the files that exist, in the order of the request.
+type FileDetailsList struct {
+	Files []FileDetails `json:"files"`
+}
+
+// FileDetails is what a client needs to decide whether a file must be sent again.
+type FileDetails struct {
+	Path           string            `json:"path"`
+	SizeBytes      int64             `json:"size_bytes"`
+	Tier           int               `json:"tier"`
+	ETag           string            `json:"etag"`
+	ChecksumCRC32C string            `json:"checksum_crc32c"`
+	ContentType    string            `json:"content_type"`
+	Meta           map[string]string `json:"meta"`
+	InDoubt        bool              `json:"in_doubt"` // the content may be lost, damaged or out of reach
 }

@@ -3,8 +3,6 @@ package s3
 import (
 	"cmp"
 	"crypto/md5"
-	"encoding/base64"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"net/http"
@@ -17,6 +15,8 @@ import (
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 
+	"tiercel/cluster/model"
+	"tiercel/httpapi/multipart"
 	"tiercel/messages"
 )
 
@@ -28,7 +28,7 @@ func assemble(
 	if err != nil {
 		return nil, nil, err
 	}
-	file, sums, crc := &messages.FileAttributes{}, md5.New(), ownChecksum(0)
+	file, sums := &messages.FileAttributes{}, md5.New()
 	parts := make([]*messages.ComposePart, len(chosen))
 	for i, row := range chosen {
 		sum, err := hex.DecodeString(row.Meta[metaETag])
@@ -36,22 +36,13 @@ func assemble(
 			return nil, nil, err
 		}
 		sums.Write(sum)
-		next := ownChecksum(row.Crc32C)
-		crc, err = utils.AddCRCChecksum(types.ChecksumAlgorithmCrc32c, crc, next, int64(row.SizeBytes))
-		if err != nil {
-			return nil, nil, err
-		}
+		file.Crc32C = model.JoinChecksums(file.Crc32C, row.Crc32C, row.SizeBytes)
 		file.SizeBytes += row.SizeBytes
-		parts[i] = &messages.ComposePart{Name: partName(*in.MultipartUpload.Parts[i].PartNumber), Version: row.Version}
+		parts[i] = &messages.ComposePart{Name: multipart.PartName(*in.MultipartUpload.Parts[i].PartNumber), Version: row.Version}
 	}
 	if in.MpuObjectSize != nil && *in.MpuObjectSize != int64(file.SizeBytes) {
 		return nil, nil, s3err.GetIncorrectMpObjectSizeErr(int64(file.SizeBytes), *in.MpuObjectSize)
 	}
-	whole, err := base64.StdEncoding.DecodeString(crc)
-	if err != nil {
-		return nil, nil, err
-	}
-	file.Crc32C = binary.BigEndian.Uint32(whole)
 	etag := fmt.Sprintf("%x-%d", sums.Sum(nil), len(chosen))
 	file.Meta = with(upload.Meta, map[string]string{metaETag: etag, metaUpload: *in.UploadId})
 	for _, name := range []string{metaBucket, metaKey, metaTier, metaAsked, metaKind, metaFull} {
@@ -90,7 +81,7 @@ func chooseParts(
 			return nil, s3err.GetAPIError(s3err.ErrInvalidPartOrder)
 		}
 		last = *p.PartNumber
-		row := rows[partName(last)]
+		row := rows[multipart.PartName(last)]
 		if row == nil || !backend.AreEtagsSame(*p.ETag, etagOf(row)) {
 			return nil, s3err.GetInvalidPartErr(*in.UploadId, last, *p.ETag)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/versity/versitygw/backend"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/multipart"
 	"tiercel/messages"
 )
 
@@ -21,7 +22,7 @@ const (
 	metaChecksum = model.MetaHidden + "checksum" // algorithm, ":", base64
 	metaRedirect = model.MetaHidden + "redirect" // website redirect; stored but not served
 	metaTags     = model.MetaHidden + "tags"     // as a query
-	metaUpload   = model.MetaHidden + "upload"   // that it was made of
+	metaUpload   = multipart.MetaUpload
 
 	// metaDefaultSum is a part's additional checksum of defaultKind, if its own checksum is of another kind.
 	metaDefaultSum = model.MetaHidden + "crc64"

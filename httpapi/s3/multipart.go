@@ -18,9 +18,9 @@ import (
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
-	"golang.org/x/sync/errgroup"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/multipart"
 	"tiercel/messages"
 )
 
@@ -29,8 +29,6 @@ const (
 	partsDir   = model.PartsDir   // a directory for each upload
 	maxParts   = model.MaxComposeParts
 )
-
-func partName(number int32) string { return fmt.Sprintf("%05d", number) }
 
 func isUploadID(id string) bool {
 	raw, err := hex.DecodeString(id)
@@ -118,7 +116,7 @@ func (c *caller) putPart(
 		return nil, err
 	}
 	row, err := c.put(ctx, body.into(&model.PutRequest{
-		Tenant: c.tenant, Path: partsDir + id + "/" + partName(number), Placed: model.Tier(tier), Size: size,
+		Tenant: c.tenant, Path: c.parts(id).Path(number), Placed: model.Tier(tier), Size: size,
 		Source: uploadsDir + id, SourceVersion: upload.Version, // no part is stored once its upload has ended
 	}))
 	if changed(err) { // the upload, or the object that is copied
@@ -198,24 +196,8 @@ func (f *files) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	return out, nil
 }
 
-// parts lists the parts of an upload behind a number.
-func (c *caller) parts(ctx context.Context, id string, behind int32, most int) (parts []*messages.ListedFile, more bool, err error) {
-	dir := partsDir + id + "/"
-	after := ""
-	if behind > 0 {
-		after = dir + partName(behind)
-	}
-	for {
-		page, err := c.entries(ctx, &messages.List{Prefix: dir, After: after, Limit: uint32(min(most-len(parts), model.MaxListLimit))})
-		if err != nil {
-			return nil, false, err
-		}
-		parts = append(parts, page.Files...)
-		if page.Next == "" || len(parts) >= most {
-			return parts, page.Next != "", nil
-		}
-		after = page.Next
-	}
+func (c *caller) parts(id string) multipart.Parts {
+	return multipart.Parts{Store: c.Store, Tenant: c.tenant, Upload: id}
 }
 
 // CompleteMultipartUpload makes an object of the parts of an upload. They are not copied. To complete an upload again
@@ -270,7 +252,7 @@ func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMulti
 	if err != nil {
 		return nil, err
 	}
-	stored, _, err := c.parts(ctx, *in.UploadId, 0, maxParts)
+	stored, _, err := c.parts(*in.UploadId).List(ctx, 0, maxParts)
 	if err != nil {
 		return nil, err
 	}
@@ -307,21 +289,7 @@ func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMulti
 
 // removeParts frees the parts that are left of an upload that has ended. Parts that it misses expire within minutes.
 func (c *caller) removeParts(ctx context.Context, id string) {
-	parts, _, err := c.parts(ctx, id, 0, maxParts)
-	deletes, failed := errgroup.WithContext(context.WithoutCancel(ctx))
-	deletes.SetLimit(deletesAtOnce)
-	for _, part := range parts {
-		if failed.Err() != nil {
-			break
-		}
-		deletes.Go(func() error {
-			if _, err := c.Store.Delete(ctx, c.tenant, part.Path, nil); !isNotFound(err) {
-				return err
-			}
-			return nil
-		})
-	}
-	if err = cmp.Or(err, deletes.Wait()); err != nil {
+	if err := c.parts(id).Remove(ctx); err != nil {
 		c.Log.Warn("parts of an S3 upload that has ended could not be removed; they will expire", "upload", id, "error", err)
 	}
 }

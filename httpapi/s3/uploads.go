@@ -40,7 +40,7 @@ func (f *files) ListParts(ctx context.Context, in *s3.ListPartsInput) (out s3res
 	if most <= 0 {
 		return out, nil
 	}
-	parts, more, err := c.parts(ctx, *in.UploadId, int32(min(behind, maxParts)), most)
+	parts, more, err := c.parts(*in.UploadId).List(ctx, int32(min(behind, maxParts)), most)
 	if err != nil {
 		return out, f.failure(err)
 	}

@@ -67,7 +67,7 @@ var layers = []layer{
 	{dir: "actors", may: allActors, outside: anyModule},
 	{dir: "httpapi/api"}, // clients of any kind import it
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
-	{dir: "httpapi", may: []string{"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning", "httpapi/api", "internal/credit", "internal/metrics", "internal/traces"}, outside: anyModule, never: frameless},
+	{dir: "httpapi", may: []string{"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning", "httpapi/api", "httpapi/multipart", "internal/credit", "internal/metrics", "internal/traces"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency", "internal/metrics", "internal/traces", "cmd"},
 		tests: []string{"internal/procs"}, outside: anyModule,

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"tiercel/httpapi/api"
@@ -18,7 +19,8 @@ import (
 func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fault Fault) {
 	answer := api.BatchAnswer{Items: []api.BatchItem{}}
 	for in := bufio.NewReader(r.Body); ; {
-		path, content, err := readRecord(in)
+		header := http.Header{"X-Storage-Tier": {r.URL.Query().Get("tier")}}
+		path, content, err := readRecord(in, header)
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -26,7 +28,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fa
 			fail(w, 400, "invalid_argument", err.Error())
 			return
 		}
-		item := api.BatchItem{Index: len(answer.Items), Path: strings.TrimSuffix(r.URL.Query().Get("prefix"), "/") + "/" + path, Status: 201}
+		item := api.BatchItem{Index: len(answer.Items), Path: strings.TrimSuffix(r.URL.Query().Get("prefix"), "/") + "/" + strings.TrimPrefix(path, "/"), Status: 201}
 		code := ""
 		if fault.Refuse != nil {
 			code = fault.Refuse(item.Path)
@@ -39,7 +41,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fa
 			answer.Failed++
 		} else {
 			s.Lock()
-			f := s.store(tenant, item.Path, content, http.Header{"X-Storage-Tier": {r.URL.Query().Get("tier")}})
+			f := s.storeOnce(tenant, item.Path, r.Header.Get("Idempotency-Key"), content, header)
 			s.Unlock()
 			item.Receipt = &api.Receipt{Path: item.Path, Version: f.Version, SizeBytes: int64(len(content)), ETag: f.ETag(), ChecksumCRC32C: Checksum(content)}
 			answer.Stored++
@@ -52,8 +54,8 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fa
 	_ = json.NewEncoder(w).Encode(answer)
 }
 
-// readRecord reads one tiercel.batch.v1.BatchRecord behind its length.
-func readRecord(in *bufio.Reader) (path string, content []byte, err error) {
+// readRecord reads one tiercel.batch.v1.BatchRecord behind its length. It adds type and metadata to header.
+func readRecord(in *bufio.Reader, header http.Header) (path string, content []byte, err error) {
 	size, err := binary.ReadUvarint(in)
 	if err != nil {
 		return "", nil, err
@@ -63,19 +65,62 @@ func readRecord(in *bufio.Reader) (path string, content []byte, err error) {
 		return "", nil, errors.New("the body ends within a record")
 	}
 	for len(record) > 0 {
-		field := record[0]
-		length, n := binary.Uvarint(record[1:])
-		if n <= 0 || length > uint64(len(record)-1-n) || field != 1<<3|2 && field != 2<<3|2 {
-			return "", nil, errors.New("the record is malformed")
-		}
-		value := record[1+n : 1+n+int(length)]
-		if record = record[1+n+int(length):]; field == 1<<3|2 {
+		var field byte
+		var value []byte
+		switch field, value, record = cutField(record); field {
+		case 1:
 			path = string(value)
-		} else {
+		case 2:
 			content = value
+		case 4:
+			header.Set("Content-Type", string(value))
+		case 5:
+			_, name, rest := cutField(value)
+			_, value, _ = cutField(rest)
+			header.Set("X-Meta-"+string(name), string(value))
+		default:
+			return "", nil, errors.New("the record is malformed")
 		}
 	}
 	return path, content, nil
+}
+
+// cutField returns the first field of a message. The number is 0 unless it is a whole field with a length.
+func cutField(message []byte) (number byte, value, rest []byte) {
+	if len(message) == 0 || message[0]&7 != 2 {
+		return 0, nil, nil
+	}
+	length, n := binary.Uvarint(message[1:])
+	if n <= 0 || length > uint64(len(message)-1-n) {
+		return 0, nil, nil
+	}
+	return message[0] >> 3, message[1+n:][:length], message[1+n:][length:]
+}
+
+// batchStat describes the files that exist.
+func (s *Server) batchStat(w http.ResponseWriter, r *http.Request, tenant string) {
+	var asked api.BatchStat
+	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil {
+		fail(w, 400, "invalid_argument", err.Error())
+		return
+	}
+	s.Lock()
+	defer s.Unlock()
+	var list api.FileDetailsList
+	for _, path := range asked.Paths {
+		f, ok := s.Tenants[tenant][path]
+		if !ok {
+			continue
+		}
+		d := api.FileDetails{Path: path, SizeBytes: int64(len(f.Content)), ChecksumCRC32C: Checksum(f.Content)}
+		d.Tier, _ = strconv.Atoi(f.Tier)
+		d.Meta, d.InDoubt = map[string]string{}, f.InDoubt
+		for name := range f.Meta {
+			d.Meta[strings.ToLower(strings.TrimPrefix(name, "X-Meta-"))] = f.Meta.Get(name)
+		}
+		list.Files = append(list.Files, d)
+	}
+	_ = json.NewEncoder(w).Encode(list)
 }
 
 // batchRead answers with an archive of the files.

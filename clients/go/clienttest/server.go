@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -27,6 +28,7 @@ type File struct {
 	Tier     string
 	Meta     http.Header
 	Modified time.Time
+	InDoubt  bool // as POST /batch/stat reports it
 }
 
 // ETag is the file's entity tag.
@@ -138,6 +140,16 @@ func (s *Server) store(tenant, path string, content []byte, h http.Header) File 
 	return f
 }
 
+// storeOnce is store, unless a write with the same idempotency key was stored before.
+func (s *Server) storeOnce(tenant, path, key string, content []byte, h http.Header) File {
+	f, repeated := s.keys[tenant+" "+path+" "+key]
+	if !repeated || key == "" {
+		f = s.store(tenant, path, content, h)
+		s.keys[tenant+" "+path+" "+key] = f
+	}
+	return f
+}
+
 func fail(w http.ResponseWriter, status int, code, message string, details ...map[string]string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
@@ -197,6 +209,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		s.file(w, r, tenant, strings.TrimPrefix(route, "/files"), fault)
 	case route == "/batch" && r.Method == http.MethodPost:
 		s.batch(w, r, tenant, fault)
+	case route == "/batch/stat" && r.Method == http.MethodPost:
+		s.batchStat(w, r, tenant)
 	case route == "/batch/read" && r.Method == http.MethodPost:
 		s.batchRead(w, r, tenant, fault)
 	case (route == "/move" || route == "/copy") && r.Method == http.MethodPost:
@@ -252,12 +266,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request, tenant, path string
 		return
 	}
 	s.Lock()
-	key := r.Header.Get("Idempotency-Key")
-	f, repeated := s.keys[tenant+" "+path+" "+key]
-	if !repeated || key == "" {
-		f = s.store(tenant, path, content, r.Header)
-		s.keys[tenant+" "+path+" "+key] = f
-	}
+	f := s.storeOnce(tenant, path, r.Header.Get("Idempotency-Key"), content, r.Header)
 	s.Unlock()
 	if fault.ResetAfter {
 		reset(w)
@@ -285,6 +294,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, tenant, path string
 		return
 	}
 	h := w.Header()
+	maps.Copy(h, f.Meta)
 	h.Set("ETag", f.ETag())
 	h.Set("X-Storage-Tier", f.Tier)
 	h.Set("X-Storage-Version", strconv.FormatUint(f.Version, 10))

@@ -51,6 +51,8 @@ var prepare = map[string]func(*contract) []string{
 		w.do("DELETE", "/files/models/renamed.bin", "") // of the time before
 		return w.file()
 	},
+	"showUpload": (*contract).upload, "putPart": (*contract).upload, "abortUpload": (*contract).upload,
+	"completeUpload": (*contract).upload, "listUploads": (*contract).upload, "statBatch": (*contract).file,
 	"listVersions": (*contract).oldVersion, "rollBack": (*contract).oldVersion,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,

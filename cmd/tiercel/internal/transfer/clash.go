@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -12,6 +13,9 @@ import (
 
 // maxKnownDirectories bounds what clashes remembers; it asks again for the rest.
 const maxKnownDirectories = 100_000
+
+// After listAfterChecks files of one directory it is listed once, unless it has more than maxListedEntries.
+const listAfterChecks, maxListedEntries = 64, 200_000
 
 // clashes finds paths that a transfer would make both a file and a directory. The
 // server allows that, as object stores do, but no local file system can hold the two,
@@ -26,6 +30,10 @@ type remoteDirectory struct {
 	once  sync.Once
 	empty bool  // nothing was below it when it was looked at
 	err   error // it cannot take files
+
+	checks         atomic.Int64 // of files in it
+	listing        sync.Once
+	subdirectories map[string]bool // with their final slash; nil: not known
 }
 
 func newClashes(c *tiercel.Client) *clashes {
@@ -39,11 +47,36 @@ func (s *clashes) check(ctx context.Context, target string) error {
 	if above.err != nil || above.empty {
 		return above.err
 	}
-	below, err := s.c.Holds(ctx, target)
+	below, err := s.holds(ctx, above, target)
 	if err == nil && below {
 		err = model.Errorf(model.CodeInvalidArgument, "", "%s is a directory: there are files below it", target)
 	}
 	return err
+}
+
+// holds reports whether files are stored below target, which lies in the directory d.
+func (s *clashes) holds(ctx context.Context, d *remoteDirectory, target string) (bool, error) {
+	if d.checks.Add(1) > listAfterChecks {
+		dir, _ := path.Split(target)
+		if d.listing.Do(func() { d.subdirectories = s.subdirectories(ctx, dir) }); d.subdirectories != nil {
+			return d.subdirectories[target+"/"], nil
+		}
+	}
+	return s.c.Holds(ctx, target)
+}
+
+// subdirectories returns nil if the listing fails or is too long.
+func (s *clashes) subdirectories(ctx context.Context, dir string) map[string]bool {
+	found, entries := map[string]bool{}, 0
+	for e, err := range s.c.List(ctx, dir, "/") {
+		if entries++; err != nil || entries > maxListedEntries {
+			return nil
+		}
+		if e.Prefix != "" {
+			found[e.Prefix] = true
+		}
+	}
+	return found
 }
 
 // directory looks at a directory, once unless that fails.

@@ -17,5 +17,5 @@
 // outside of the target directory whatever the server says: paths are checked and
 // files are opened below an os.Root.
 //
-// Read first: names.go, tally.go, put.go, get.go, target.go.
+// Read first: names.go, tally.go, put.go, group.go, get.go, target.go.
 package transfer

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -39,7 +40,7 @@ type part struct {
 // file fetches one file to name below root.
 func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name string) {
 	t, err := newTarget(root, name)
-	if err != nil {
+	if err != nil && !(errors.Is(err, fs.ErrPermission) && g.storedReadOnly(ctx, file, t.old)) {
 		g.tally.fail(file.Path, err)
 		return
 	}
@@ -50,7 +51,7 @@ func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name st
 	}
 	info, err := g.c.GetVersion(ctx, file.Path, g.version(file), p, p.resume, g.o.Progress.Moved)
 	if err == nil {
-		err = p.finish(g.o.Fsync)
+		err = g.finish(p, info.Meta)
 	} else {
 		kept, failed := p.abandon(model.CodeOf(err))
 		if kept != "" {
@@ -59,6 +60,29 @@ func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name st
 		err = errors.Join(err, failed)
 	}
 	g.count(file.Path, info, err)
+}
+
+// storedReadOnly reports whether a local file is read-only just as the stored one is. An earlier get has made it so, and
+// the next one may replace it.
+func (g *getter) storedReadOnly(ctx context.Context, file api.File, old fs.FileInfo) bool {
+	if old == nil || old.Mode()&0o200 != 0 {
+		return false
+	}
+	info, err := g.c.Head(ctx, file.Path)
+	mode, ok := storedMode(info.Meta)
+	return err == nil && ok && mode == old.Mode().Perm()
+}
+
+// finish puts a file in place with its stored mode and time. Some file systems keep neither, which is no failure.
+func (g *getter) finish(p *part, meta map[string]string) error {
+	unkept := p.restoreMode(meta)
+	if err := p.finish(g.o.Fsync); err != nil {
+		return err
+	}
+	if unkept = cmp.Or(unkept, p.restoreTime(meta)); unkept != nil {
+		g.tally.note("%s did not get its mode or time: %s", p, plain(unkept))
+	}
+	return nil
 }
 
 func newPart(t target, file api.File) (*part, error) {

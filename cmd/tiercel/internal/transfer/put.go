@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -22,10 +23,14 @@ const bufferedInput = 8 << 20
 // true length is known.
 const smallFile = 1 << 20
 
+// resumableFile is the size above which a file is sent in parts, so that the next run can resume it.
+const resumableFile = 32 << 20
+
 // PutOptions are the knobs of Put.
 type PutOptions struct {
 	Jobs     int
 	Follow   bool // symlinks below a source too, not only sources themselves
+	Force    bool // send unchanged files, too
 	Tier     model.Tier
 	Meta     map[string]string
 	Progress Progress
@@ -45,6 +50,7 @@ func Put(ctx context.Context, c *tiercel.Client, sources []string, dst string, o
 		return t.summary(ctx), nil
 	}
 	if len(sources) == 1 && !isDirectory(sources[0]) {
+		p.o.Force = true // a file that is named alone always gets a new version and a receipt
 		var err error
 		if dst, err = t.into(run, c, dst, ownName(sources[0])); err != nil {
 			t.fail(sources[0], err)
@@ -52,18 +58,11 @@ func Put(ctx context.Context, c *tiercel.Client, sources []string, dst string, o
 		}
 	}
 	w := &walker{follow: o.Follow, tally: t}
-	found := func(yield func(local, error) bool) {
-		for item, err := range w.all(sources, dst) {
-			o.Progress.Found(1, item.size)
-			if !yield(item, err) {
-				return
-			}
+	_ = forEach(run, o.Jobs, p.groups(w.all(sources, dst)), func(items []local) { // groups yields no error
+		p.group(run, items)
+		for range items {
+			o.Progress.Done()
 		}
-	}
-	// The walk notes its own failures and yields no error.
-	_ = forEach(run, o.Jobs, found, func(item local) {
-		p.file(run, item)
-		o.Progress.Done()
 	})
 	return t.summary(ctx), nil
 }
@@ -123,7 +122,7 @@ func (p *putter) file(ctx context.Context, item local) {
 		p.tally.fail(item.name, plain(err))
 		return
 	}
-	receipt, err := p.content(ctx, item, before.Size())
+	receipt, err := p.content(ctx, item, before)
 	if err == nil || errors.Is(err, errLonger) {
 		after, gone := os.Stat(item.name)
 		// The times of what the kernel makes up while it is read mean nothing.
@@ -141,7 +140,8 @@ func (p *putter) file(ctx context.Context, item local) {
 
 // content stores what can be read of a file. The size that the file system reports is no
 // more than a hint: files of /proc and /sys, and of some network file systems, have more or less.
-func (p *putter) content(ctx context.Context, item local, reported int64) (api.Receipt, error) {
+func (p *putter) content(ctx context.Context, item local, info fs.FileInfo) (api.Receipt, error) {
+	reported, o := info.Size(), p.options(item.target, info)
 	f, err := os.Open(item.name)
 	if err != nil {
 		return api.Receipt{}, plain(err)
@@ -153,9 +153,14 @@ func (p *putter) content(ctx context.Context, item local, reported int64) (api.R
 			return api.Receipt{}, plain(err)
 		}
 		if len(head) <= smallFile {
-			return p.c.Put(ctx, item.target, tiercel.BytesSource(head), p.options())
+			return p.c.Put(ctx, item.target, tiercel.BytesSource(head), o)
 		}
-		return p.c.Put(ctx, item.target, newPipe(ctx, io.MultiReader(bytes.NewReader(head), f)).source(), p.options())
+		return p.c.Put(ctx, item.target, newPipe(ctx, io.MultiReader(bytes.NewReader(head), f)).source(), o)
+	}
+	if reported > resumableFile {
+		if receipt, err := p.inParts(ctx, item.target, f, o); !needsOnePut(err) {
+			return receipt, err
+		}
 	}
 	src := tiercel.Source{Size: reported, Open: func() (io.ReadCloser, error) {
 		f, err := os.Open(item.name)
@@ -164,11 +169,35 @@ func (p *putter) content(ctx context.Context, item local, reported int64) (api.R
 		}
 		return f, nil
 	}}
-	receipt, err := p.c.Put(ctx, item.target, src, p.options())
+	receipt, err := p.c.Put(ctx, item.target, src, o)
 	if n, _ := f.ReadAt(make([]byte, 1), reported); err == nil && n > 0 {
 		err = errLonger
 	}
 	return receipt, err
+}
+
+// inParts stores a file as a resumable upload. It takes back the progress of one that fails.
+func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tiercel.PutOptions) (api.Receipt, error) {
+	var moved atomic.Int64
+	o.Progress = func(bytes int64) {
+		moved.Add(bytes)
+		p.o.Progress.Moved(bytes)
+	}
+	receipt, err := p.c.UploadFile(ctx, target, f, o)
+	if err != nil {
+		p.o.Progress.Moved(-moved.Load())
+	}
+	if err != nil && moved.Load() > 0 && (ctx.Err() != nil || tiercel.Unreachable(err)) {
+		p.tally.note("what has arrived of %s is kept; the same command goes on from there", shown(f.Name()))
+	}
+	return receipt, err
+}
+
+// needsOnePut reports whether a single PUT may succeed where an upload in parts has failed: an older server has no such
+// uploads, parts need quota beside the file that they replace, and an upload has less room for metadata.
+func needsOnePut(err error) bool {
+	code := model.CodeOf(err)
+	return code == model.CodeNotFound || code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument
 }
 
 var errLonger = errors.New("it is longer than its reported size, to which it was stored; if nothing writes to it, store it through a pipe: put - DST <FILE")
@@ -177,18 +206,12 @@ func changed(before, after fs.FileInfo) bool {
 	return before.Size() != after.Size() || !before.ModTime().Equal(after.ModTime())
 }
 
-func (p *putter) options() tiercel.PutOptions {
-	return tiercel.PutOptions{Tier: p.o.Tier, Meta: p.o.Meta, Progress: p.o.Progress.Moved}
-}
-
-// stored counts a file, and keeps the receipt while there is only one.
+// stored counts a file, and keeps its receipt in case it is the only one.
 func (p *putter) stored(r api.Receipt) {
 	p.tally.done(r.SizeBytes)
 	p.tally.mu.Lock()
 	defer p.tally.mu.Unlock()
-	if p.tally.sum.Receipt = &r; p.tally.sum.Files > 1 {
-		p.tally.sum.Receipt = nil
-	}
+	p.tally.sum.Receipt = &r
 }
 
 // stdin is the name of standard input in messages.
@@ -212,7 +235,7 @@ func (p *putter) stream(ctx context.Context, name string, r io.Reader, dst strin
 		src, size = newPipe(ctx, io.MultiReader(bytes.NewReader(head), r)).source(), 0
 	}
 	p.o.Progress.Found(1, size)
-	receipt, err := p.c.Put(ctx, dst, src, p.options())
+	receipt, err := p.c.Put(ctx, dst, src, p.options(dst, nil))
 	if err != nil {
 		p.tally.fail(name, err)
 		return

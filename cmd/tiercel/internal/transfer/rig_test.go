@@ -98,7 +98,7 @@ func faulty(s *clienttest.Server) {
 		}
 		return []clienttest.Fault{
 			{Status: 503, Code: "no_master"}, {ResetFirst: true}, {Status: 429, Code: "overloaded"},
-			{ResetAfter: r.Method == http.MethodPut}, {CutAfter: 10},
+			{ResetAfter: r.Method != http.MethodGet}, {CutAfter: 10},
 		}[n/3%5]
 	}
 }

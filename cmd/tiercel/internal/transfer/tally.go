@@ -30,6 +30,7 @@ type Summary struct {
 	Files           int64        `json:"files"`
 	Bytes           int64        `json:"bytes"`
 	Seconds         float64      `json:"seconds"`
+	Unchanged       int64        `json:"unchanged_files,omitempty"` // not sent, and not counted in Files
 	SkippedSymlinks int64        `json:"skipped_symlinks,omitempty"`
 	SkippedSpecial  int64        `json:"skipped_special,omitempty"`
 	FailedFiles     int64        `json:"failed_files"`
@@ -84,6 +85,12 @@ func (t *tally) done(bytes int64) {
 	t.sum.Bytes += bytes
 }
 
+func (t *tally) unchanged() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sum.Unchanged++
+}
+
 func (t *tally) skip(symlinks, special int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,6 +138,9 @@ func (t *tally) summary(ctx context.Context) Summary {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sum.Seconds = time.Since(t.begun).Seconds()
+	if t.sum.Files > 1 {
+		t.sum.Receipt = nil
+	}
 	switch {
 	case t.stopped != nil:
 		t.sum.Stopped = "the server cannot be reached; not everything was tried, and what was under way may be done or not"

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 )
 
 // readDirBatch bounds how many names of one directory are held at a time.
@@ -19,10 +20,11 @@ const maxDepth = 1024
 
 // local is one file that was found, and the path it goes to.
 type local struct {
-	name   string
-	target string
-	size   int64
-	stream bool // a pipe or device: read to its end, once
+	name     string
+	target   string
+	size     int64
+	modified time.Time
+	stream   bool // a pipe or device: read to its end, once
 }
 
 // walker finds the regular files below sources. What cannot be read is noted
@@ -56,7 +58,7 @@ func (w *walker) source(source, target string, yield func(local, error) bool) bo
 	case !info.Mode().IsRegular():
 		return yield(local{name: source, target: target, stream: true}, nil)
 	default:
-		return yield(local{name: source, target: target, size: info.Size()}, nil)
+		return yield(local{name: source, target: target, size: info.Size(), modified: info.ModTime()}, nil)
 	}
 	return true
 }
@@ -112,7 +114,7 @@ func (w *walker) entry(name, target string, kind fs.FileMode, above []fs.FileInf
 	case !info.Mode().IsRegular():
 		w.tally.skip(0, 1)
 	default:
-		return yield(local{name: name, target: target, size: info.Size()}, nil)
+		return yield(local{name: name, target: target, size: info.Size(), modified: info.ModTime()}, nil)
 	}
 	return true
 }

@@ -1,0 +1,52 @@
+package tiercel
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+// BatchFile is one file of PutBatch.
+type BatchFile struct {
+	Path        string
+	Content     []byte
+	ContentType string
+	Meta        map[string]string
+}
+
+// PutBatch stores files of less than 8 MiB together with one request, and returns those that were refused. Unlike a
+// Writer it sends an idempotency key, so a repeat stores no file twice. After an error any of the files may be stored.
+func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tier) (refused []FileError, err error) {
+	b := &batch{}
+	for _, f := range files {
+		b.add(f)
+	}
+	k := batchCall(&WriterOptions{Prefix: "/", Tier: tier})
+	k.header.Set("Idempotency-Key", rand.Text())
+	k.header.Set("X-Checksum-Crc32c", encodeChecksum(UpdateChecksum(0, b.body)))
+	err = c.repeat(ctx, k.op, true, func(number int) (bool, error) {
+		answer, err := c.postOnce(ctx, c.patience(number), k, b.body)
+		if err != nil {
+			return false, err
+		}
+		var last *model.Error
+		if _, refused, last = c.judge(k, b, answer.Items); last != nil {
+			return false, &failure{err: last, again: true, server: k.server}
+		}
+		return false, nil
+	})
+	return refused, err
+}
+
+// StatMany describes those of up to 1,000 paths that exist, with one request.
+func (c *Client) StatMany(ctx context.Context, paths []string) ([]api.FileDetails, error) {
+	k := &call{op: "look up files", method: http.MethodPost, path: "/batch/stat"}
+	if err := k.carryJSON(api.BatchStat{Paths: paths}); err != nil {
+		return nil, err
+	}
+	list, err := repeatable[api.FileDetailsList](ctx, c, k)
+	return list.Files, err
+}

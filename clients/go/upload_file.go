@@ -1,0 +1,144 @@
+package tiercel
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+const (
+	// partBytes is the size of the first parts of a file. It is added again after each partsOfASize parts, so that
+	// 10,000 parts hold the largest file.
+	partBytes    = 16 << 20
+	partsOfASize = 128
+	partsAtOnce  = 2
+)
+
+// MetaModified is the metadata entry with the modification time of a local file.
+const MetaModified = "mtime"
+
+// FormatModified returns a time as a value of MetaModified: Unix seconds, a dot, and nine digits of nanoseconds.
+func FormatModified(t time.Time) string { return fmt.Sprintf("%d.%09d", t.Unix(), t.Nanosecond()) }
+
+// ErrFileChanged means that a local file was written to during UploadFile.
+var ErrFileChanged = errors.New("it changed while it was read, so it was not stored: put it again")
+
+// UploadFile stores a local file in parts, and sets MetaModified. After a failure or a crash, the same call on the same
+// machine sends only the parts that are missing or have another checksum. It starts over if the file's modification
+// time or the options have changed.
+func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutOptions) (api.Receipt, error) {
+	before, err := f.Stat()
+	if err != nil {
+		return api.Receipt{}, err
+	}
+	meta := map[string]string{MetaModified: FormatModified(before.ModTime())}
+	maps.Copy(meta, o.Meta)
+	o.Meta = meta
+	u, err := c.resumeFile(ctx, path, f.Name(), o)
+	if err != nil {
+		return api.Receipt{}, err
+	}
+	receipt, err := u.storeFile(ctx, f, before)
+	code := model.CodeOf(err)
+	if errors.Is(err, ErrFileChanged) || code == model.CodeQuotaExceeded || code == model.CodePreconditionFailed {
+		_ = c.AbortUpload(ctx, u.id) // it only frees the space before the upload expires
+	}
+	return receipt, err
+}
+
+// resumeFile returns the upload of a local file. It replaces one that was begun with other attributes.
+func (c *Client) resumeFile(ctx context.Context, path, name string, o PutOptions) (*Upload, error) {
+	host, unnamed := os.Hostname()
+	name, err := filepath.Abs(name)
+	if err := cmp.Or(err, unnamed); err != nil {
+		return nil, err
+	}
+	key := fmt.Sprintf("%x", sha256.Sum256([]byte(host+"\x00"+name)))
+	u, err := c.BeginUpload(ctx, path, key, o)
+	stale := detail(err, "upload_id")
+	if stale == "" {
+		return u, err
+	}
+	if err := c.AbortUpload(ctx, stale); err != nil && model.CodeOf(err) != model.CodeNotFound {
+		return nil, err
+	}
+	return c.BeginUpload(ctx, path, key, o)
+}
+
+// cutParts returns the parts of a file; an empty file has one.
+func cutParts(f io.ReaderAt, size int64) (parts []Source) {
+	for next := int64(0); next < size || parts == nil; {
+		at, length := next, min(size-next, partBytes*int64(1+len(parts)/partsOfASize))
+		open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(f, at, length)), nil }
+		parts, next = append(parts, Source{Size: length, Open: open}), at+length
+	}
+	return parts
+}
+
+// storeFile sends the parts and completes the upload. A part that the cluster has lost meanwhile is sent once more.
+func (u *Upload) storeFile(ctx context.Context, f *os.File, before os.FileInfo) (receipt api.Receipt, err error) {
+	parts, resent := cutParts(f, before.Size()), map[int]bool{}
+	for err = u.sendMissing(ctx, parts); ; {
+		after, failed := f.Stat()
+		if failed == nil && (after.Size() != before.Size() || !after.ModTime().Equal(before.ModTime())) {
+			failed = ErrFileChanged
+		}
+		if err := cmp.Or(failed, err); err != nil {
+			return api.Receipt{}, err
+		}
+		receipt, err = u.Complete(ctx, len(parts))
+		lost, _ := strconv.Atoi(detail(err, "missing_part")) // 0 without this detail
+		if lost < 1 || lost > len(parts) || resent[lost] {
+			return receipt, err
+		}
+		u.o.Progress(-parts[lost-1].Size)
+		resent[lost], err = true, u.PutPart(ctx, lost, parts[lost-1])
+	}
+}
+
+// sendMissing stores the parts that the cluster lacks, a few at a time, until one fails.
+func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var senders sync.WaitGroup
+	for first := range partsAtOnce {
+		senders.Go(func() {
+			for i := first; i < len(parts) && ctx.Err() == nil; i += partsAtOnce {
+				if u.holds(i+1, parts[i]) {
+					u.o.Progress(parts[i].Size)
+				} else if err := u.PutPart(ctx, i+1, parts[i]); err != nil {
+					stop(err)
+				}
+			}
+		})
+	}
+	senders.Wait()
+	return context.Cause(ctx)
+}
+
+// holds reports whether the stored part has the size and checksum of src.
+func (u *Upload) holds(number int, src Source) bool {
+	stored, ok := u.part(number)
+	if !ok || stored.size != src.Size {
+		return false
+	}
+	r, err := src.Open()
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	sum, err := ChecksumOf(r)
+	return err == nil && sum == encodeChecksum(stored.crc)
+}

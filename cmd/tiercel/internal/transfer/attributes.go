@@ -1,0 +1,69 @@
+package transfer
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"mime"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+)
+
+// metaMode has the permission bits of a file, in octal. It is not "mode", which s3fs reads as a decimal number.
+const metaMode = "permissions"
+
+// options returns how a file is stored. info is nil for a stream.
+func (p *putter) options(target string, info fs.FileInfo) tiercel.PutOptions {
+	o := tiercel.PutOptions{
+		Tier: p.o.Tier, Meta: p.o.Meta, ContentType: mime.TypeByExtension(path.Ext(target)), Progress: p.o.Progress.Moved,
+	}
+	if info == nil {
+		return o
+	}
+	meta, total := map[string]string{
+		metaMode: fmt.Sprintf("%04o", uint32(info.Mode().Perm())), tiercel.MetaModified: tiercel.FormatModified(info.ModTime()),
+	}, 0
+	maps.Copy(meta, p.o.Meta)
+	for name, value := range meta {
+		total += len(name) + len(value)
+	}
+	if len(meta) <= model.MaxMetaEntries && total <= model.MaxMetaBytes { // the user's entries come first
+		o.Meta = meta
+	}
+	return o
+}
+
+// storedMode returns the permissions in a file's metadata. It never returns setuid, setgid or sticky bits.
+func storedMode(meta map[string]string) (fs.FileMode, bool) {
+	bits, err := strconv.ParseUint(meta[metaMode], 8, 12)
+	return fs.FileMode(bits).Perm(), err == nil
+}
+
+// storedTime returns the modification time in a file's metadata. Other programs write fewer digits, or no fraction.
+func storedTime(meta map[string]string) (time.Time, bool) {
+	whole, fraction, _ := strings.Cut(meta[tiercel.MetaModified], ".")
+	seconds, err := strconv.ParseInt(whole, 10, 34)
+	nanoseconds, malformed := strconv.ParseUint((fraction + "000000000")[:9], 10, 32)
+	return time.Unix(seconds, int64(nanoseconds)), err == nil && malformed == nil
+}
+
+// restoreMode gives a new file its stored permissions, before it gets its name.
+func (p *part) restoreMode(meta map[string]string) error {
+	if mode, ok := storedMode(meta); ok && p.old == nil {
+		return p.file.Chmod(mode)
+	}
+	return nil
+}
+
+// restoreTime gives the file its stored modification time.
+func (t *target) restoreTime(meta map[string]string) error {
+	if at, ok := storedTime(meta); ok {
+		return t.below.Chtimes(t.path, time.Time{}, at)
+	}
+	return nil
+}

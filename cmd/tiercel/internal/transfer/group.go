@@ -1,0 +1,166 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"iter"
+	"maps"
+	"os"
+	"path"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+// Files of up to groupedFile bytes travel in groups. A group ends at groupFiles files or groupBytes bytes.
+const (
+	groupedFile = 256 << 10
+	groupFiles  = 256
+	groupBytes  = 1 << 20
+)
+
+// groups yields small files together, and each other file alone.
+func (p *putter) groups(items iter.Seq2[local, error]) iter.Seq2[[]local, error] {
+	return func(yield func([]local, error) bool) {
+		var group []local
+		size := int64(0)
+		for item := range items { // the walk notes its own failures and yields no error
+			p.o.Progress.Found(1, item.size)
+			if item.stream || item.size > groupedFile || model.CheckPath(item.target) != nil {
+				if !yield([]local{item}, nil) {
+					return
+				}
+				continue
+			}
+			if group, size = append(group, item), size+item.size; len(group) == groupFiles || size >= groupBytes {
+				if !yield(group, nil) {
+					return
+				}
+				group, size = nil, 0
+			}
+		}
+		if group != nil {
+			yield(group, nil)
+		}
+	}
+}
+
+// group stores the files of a group that are new or changed.
+func (p *putter) group(ctx context.Context, items []local) {
+	stored, err := p.lookUp(ctx, items)
+	var batched []local
+	var files []tiercel.BatchFile
+	for _, item := range items {
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err != nil:
+			p.tally.fail(item.name, err)
+		case p.unchanged(ctx, item, stored[item.target]):
+			p.tally.unchanged()
+			p.o.Progress.Moved(item.size)
+		case len(items) == 1:
+			p.file(ctx, item)
+		default:
+			if f, ok := p.readSmall(item); ok && p.clashes.check(ctx, item.target) == nil {
+				batched, files = append(batched, item), append(files, f)
+			} else {
+				p.file(ctx, item) // it stores an odd file, or reports what is wrong with it
+			}
+		}
+	}
+	if len(files) > 0 {
+		p.batch(ctx, batched, files)
+	}
+}
+
+// lookUp returns the stored files that may make sending unnecessary, by path.
+func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.FileDetails, error) {
+	var paths []string
+	for _, item := range items {
+		if p.o.Force || item.stream || model.CheckPath(item.target) != nil {
+			continue
+		}
+		dir := p.clashes.directory(ctx, path.Dir(item.target))
+		if dir.err != nil && model.CodeOf(dir.err) != model.CodeInvalidArgument {
+			return nil, dir.err
+		}
+		if !dir.empty {
+			paths = append(paths, item.target)
+		}
+	}
+	stored := map[string]*api.FileDetails{}
+	if paths == nil {
+		return stored, nil
+	}
+	files, err := p.c.StatMany(ctx, paths)
+	if model.CodeOf(err) == model.CodeNotFound { // an older server has no such request
+		err = nil
+	}
+	for i := range files {
+		stored[files[i].Path] = &files[i]
+	}
+	return stored, err
+}
+
+// unchanged reports whether the stored file has the size, time, mode, metadata, tier and checksum of the local one.
+func (p *putter) unchanged(ctx context.Context, item local, stored *api.FileDetails) bool {
+	if stored == nil || stored.InDoubt || p.o.Tier != model.TierUnset && stored.Tier != int(p.o.Tier) {
+		return false
+	}
+	f, err := os.Open(item.name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // an interruption ends the read of a large file
+	info, err := f.Stat()
+	if err != nil || info.Size() != stored.SizeBytes || !maps.Equal(stored.Meta, p.options(item.target, info).Meta) {
+		return false
+	}
+	sum, err := tiercel.ChecksumOf(io.LimitReader(f, info.Size()+1))
+	return err == nil && sum == stored.ChecksumCRC32C
+}
+
+// readSmall reads a file for a batch. It reports false if the file cannot be read, or is not as the walk found it.
+func (p *putter) readSmall(item local) (file tiercel.BatchFile, ok bool) {
+	f, err := os.Open(item.name)
+	if err != nil {
+		return file, false
+	}
+	defer f.Close()
+	content := bytes.NewBuffer(make([]byte, 0, item.size+bytes.MinRead))
+	if n, err := content.ReadFrom(io.LimitReader(f, item.size+1)); err != nil || n != item.size {
+		return file, false
+	}
+	info, err := f.Stat()
+	if err != nil || info.Size() != item.size || !info.ModTime().Equal(item.modified) {
+		return file, false
+	}
+	o := p.options(item.target, info)
+	return tiercel.BatchFile{Path: item.target, Content: content.Bytes(), ContentType: o.ContentType, Meta: o.Meta}, true
+}
+
+// batch stores files with one request, or one by one if an older server refuses the request as a whole.
+func (p *putter) batch(ctx context.Context, items []local, files []tiercel.BatchFile) {
+	refused, err := p.c.PutBatch(ctx, files, p.o.Tier)
+	reasons := map[string]error{}
+	for _, f := range refused {
+		reasons[f.Path] = f.Err
+	}
+	for _, item := range items {
+		switch {
+		case model.CodeOf(err) == model.CodeInvalidArgument:
+			p.file(ctx, item)
+		case reasons[item.target] != nil:
+			p.tally.fail(item.name, reasons[item.target])
+		case err != nil:
+			p.tally.fail(item.name, err)
+		default:
+			p.tally.done(item.size)
+			p.o.Progress.Moved(item.size)
+		}
+	}
+}

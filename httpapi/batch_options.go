@@ -1,0 +1,76 @@
+package httpapi
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// maxVerifiedBytes bounds a batch with a checksum. It is held in memory until it is verified.
+const maxVerifiedBytes = 8 << 20
+
+// readBatchOptions reads the form of the answer, the idempotency key and the crc32c of the body.
+func (c *call) readBatchOptions(q map[string]string, req *batchRequest) error {
+	answer, given := q["answer"]
+	if req.onlyFailures = answer == "failures"; given && !req.onlyFailures && answer != "all" {
+		return badQuery("the answer %q is unknown; it is \"all\" or \"failures\"", clip(answer))
+	}
+	key, err := readIdempotencyKey(c.h.idempotencyKey)
+	if err != nil {
+		return err
+	}
+	if key != "" {
+		sum := sha256.Sum256([]byte(key))
+		req.key = base64.RawStdEncoding.EncodeToString(sum[:16]) + " " // the key of a PUT has no space
+	}
+	if c.h.checksum != nil {
+		sum, err := parseChecksum(c.h.checksum)
+		if err != nil {
+			return err
+		}
+		want := binary.BigEndian.AppendUint32(nil, sum)
+		c.digests = append(c.digests, digest{"X-Checksum-Crc32c", "crc32c", crc32.New(castagnoli), want})
+	}
+	if len(c.digests) > 0 && (req.size < 0 || req.size > maxVerifiedBytes) {
+		return model.Errorf(model.CodeTooLarge, "read batch",
+			"a batch with a checksum needs a Content-Length of at most %d bytes; send several batches", maxVerifiedBytes)
+	}
+	return nil
+}
+
+// verified returns the body. One with a checksum is read to its end first, so that no damaged item is stored.
+func (b *batchBody) verified() (io.Reader, error) {
+	if len(b.body.digest) == 0 {
+		return b.body, nil
+	}
+	whole, err := readGrowing(b.body, maxVerifiedBytes, &growing{memory: &b.memory})
+	return bytes.NewReader(whole), err
+}
+
+// describeItem gives an item the type and metadata of its record, under the rules for the headers of a PUT.
+func describeItem(it *model.BatchItem, r *messages.BatchRecord) (err error) {
+	var fields []metaField
+	for name, value := range r.Meta {
+		if !isToken([]byte(name)) {
+			return badItem("the metadata name %q cannot be part of a header name", clip(name))
+		}
+		fields = append(fields, metaField{[]byte(name), []byte(value)})
+	}
+	if it.Meta, err = readMeta(fields); err == nil {
+		it.ContentType, err = readContentType([]byte(r.ContentType))
+	}
+	return err
+}
+
+// batchSchema answers GET /batch.proto.
+func (c *call) batchSchema() error {
+	c.ctx.Response.Header.SetContentType("text/plain; charset=utf-8")
+	c.ctx.Response.SetBodyString(messages.BatchSchema)
+	return nil
+}

@@ -1,0 +1,93 @@
+package httpapi
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+func TestBatch_CanNameOnlyItsFailures(t *testing.T) {
+	w := inMemory(t, Config{})
+	post := func(body string) []byte {
+		return w.do("POST", batchURL+"?answer=failures", strings.NewReader(body), "Content-Type: "+typeNDJSON).body
+	}
+	assert.JSONEq(t, `{"items":[],"stored":1,"failed":0}`, string(post(lineOf("/a", "x"))))
+	var answer api.BatchAnswer
+	require.NoError(t, json.Unmarshal(post(strings.Repeat(lineOf("/a", "x")+lineOf("/../b", "x"), 2)), &answer))
+	require.Len(t, answer.Items, 2)
+	assert.Equal(t, []int{1, 3, 2, 2}, []int{answer.Items[0].Index, answer.Items[1].Index, answer.Stored, answer.Failed})
+}
+
+func TestBatch_WithAWrongChecksumStoresNothing(t *testing.T) {
+	w := inMemory(t, Config{})
+	body := lineOf("/first", "x") + lineOf("/last", strings.Repeat("y", 100_000))
+	sum := sha256.Sum256([]byte(body))
+	digest := "Content-Digest: sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
+	for _, header := range []string{digest, "X-Checksum-Crc32c: mnG7TA==", "Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg=="} {
+		r := w.do("POST", batchURL, strings.NewReader(body+"\n"), "Content-Type: "+typeNDJSON, header)
+		require.Equal(t, 404, w.get("/first").status, "an item of a damaged batch")
+		wantError(t, r, 400, "invalid_argument")
+	}
+	assert.Equal(t, 2, w.postBatch("", typeNDJSON, []byte(body), digest).Stored)
+}
+
+func TestBatch_MetadataOfRecordsObeysTheRulesOfHeaders(t *testing.T) {
+	w := inMemory(t, Config{})
+	answer := w.postBatch("", typeRecords, recordsOf(t,
+		&messages.BatchRecord{Path: "a", Meta: map[string]string{"Run": "7"}},
+		&messages.BatchRecord{Path: "b", Meta: map[string]string{"/etag": "hidden"}},
+		&messages.BatchRecord{Path: "c", Meta: map[string]string{"a": "b\r\nSet-Cookie: c"}},
+		&messages.BatchRecord{Path: "d", ContentType: "a\r\nb"}))
+	assert.Equal(t, []string{"/a 201", "/b invalid_argument", "/c invalid_argument", "/d invalid_argument"}, answer.outcomes(t))
+
+	stat := func() reply { return w.do("POST", batchURL+"/stat", strings.NewReader(`{"paths":["/b","/a"]}`)) }
+	var list api.FileDetailsList
+	require.NoError(t, json.Unmarshal(stat().body, &list))
+	require.Len(t, list.Files, 1)
+	assert.Equal(t, map[string]string{"run": "7"}, list.Files[0].Meta)
+}
+
+func TestBatchStat_NeedsAMaster(t *testing.T) {
+	w := inMemory(t, Config{})
+	w.gw.unchecked = true
+	w.stored("/a", []byte("x"))
+	wantError(t, w.do("POST", batchURL+"/stat", strings.NewReader(`{"paths":["/a"]}`)), 503, "no_master")
+}
+
+func TestBatchStat_DoubtsContentWithoutASoundReplica(t *testing.T) {
+	v := openVolume(1, 2, "n-1", "n-2")
+	stat := &messages.StatReply{Volumes: []*messages.VolumeRow{v}, Away: []string{"n-1"}}
+	assert.False(t, inDoubt(stat))
+	v.Members[1].Damaged = true
+	assert.True(t, inDoubt(stat))
+	v.Members[1].Damaged, v.Lost = false, []*messages.LostRange{{To: 1}}
+	assert.True(t, inDoubt(stat))
+}
+
+func TestBatchRead_CutsRanges(t *testing.T) {
+	w := inMemory(t, Config{})
+	w.gw.extentBytes = 3
+	w.stored("/a", []byte("0123456789"))
+	read := func(ranges string) reply {
+		return w.do("POST", batchURL+"/read", strings.NewReader(`{"ranges":[`+ranges+`],"paths":["/a","/none","/a"]}`))
+	}
+	none := entryOf{"none", "", "not_found"}
+	for ranges, want := range map[string][]entryOf{
+		`{"offset_bytes":2,"length_bytes":5}`:        {{"a", "23456", ""}, none, {"a", "23456", ""}},
+		`{"length_bytes":99},{},{"offset_bytes":8}`:  {{"a", "0123456789", ""}, none, {"a", "89", ""}},
+		`{"offset_bytes":10},{},{"offset_bytes":11}`: {{"a", "", ""}, none, {"a", "", "range_not_satisfiable"}},
+	} {
+		assert.Equal(t, want, readTar(t, read(ranges).body), ranges)
+	}
+	for _, bad := range []string{``, `{},{}`, `null`, `{"offset":1}`, `{"offset_bytes":-1}`} {
+		wantError(t, read(bad), 400, "invalid_argument")
+	}
+}
