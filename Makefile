@@ -153,14 +153,21 @@ monitoring:
 		echo "monitoring: NOT RUN, it needs prometheus and promtool"; \
 	fi
 
-# The Python client against real nodes. PYTHON names the interpreter.
-PYTHON ?= python3
+# The Python client against real nodes. PYTHON names the interpreter: the first one that has numpy, fsspec and pandas.
+PYTHON_EXTRAS := -c 'import numpy, fsspec, pandas' 2>/dev/null
+PYTHON ?= $(shell ! python3 $(PYTHON_EXTRAS) && /usr/bin/python3 $(PYTHON_EXTRAS) && echo /usr/bin/python3 || echo python3)
 python:
-	@if ! $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; then \
+	@python='$(PYTHON)'; if ! $$python -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; then \
 		echo "Python client: NOT RUN, it needs Python 3.9"; \
 	else \
-		$(MAKE) --no-print-directory build && cd clients/python && TIERCEL=$(CURDIR)/bin/tiercel $(PYTHON) -m unittest discover -s tests; \
+		$$python $(PYTHON_EXTRAS) || echo "Python client with numpy, fsspec and pandas: NOT RUN, it needs them"; \
+		$(MAKE) --no-print-directory build && cd clients/python && TIERCEL=$(CURDIR)/bin/tiercel $$python -m unittest discover -s tests; \
 	fi
+
+# Vectors a second that one Python process writes and gathers.
+.PHONY: bench-python
+bench-python: build
+	$(PYTHON) clients/python/bench.py
 
 # Prepares the SDKs that the S3 drills try, and names each client that cannot run. The SDK for JavaScript needs
 # Node.js 20; s3fs needs root and FUSE.

@@ -19,6 +19,7 @@ const usage = `usage: bench <command> [flags]
   put get mixed delete list
              one workload on a running server (--server)
   million    many small files: memory and disk per file, time to restart
+  directory  'tiercel put' of many small files, new and unchanged
   largefile  one huge file in and out: speed and peak memory
   growth     whether writes, reads and listings get slower as the catalog grows
   jobs       the p99 of writes beside a snapshot, a scrub and a rebalance
@@ -61,6 +62,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return workloadCommand(ctx, w, name, rest)
 	case "million":
 		return millionCommand(w, rest)
+	case "directory":
+		return directoryCommand(ctx, w, rest)
 	case "largefile":
 		return largeFileCommand(w, rest)
 	case "growth":

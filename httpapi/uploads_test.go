@@ -14,7 +14,7 @@ import (
 	"tiercel/messages"
 )
 
-// The drill TestUploads tries uploads against the real catalog. Here are the states that it cannot bring about.
+// The drill TestUploads tries uploads against the real catalog. These tests have the rules of this package.
 
 const uploadsURL = "http://tiercel" + basePath + "/uploads"
 
@@ -69,5 +69,23 @@ func TestUpload_RefusesWhatItWouldIgnore(t *testing.T) {
 	} {
 		r := w.do(c[0], uploadsURL+c[1], strings.NewReader(c[2]), c[3:]...)
 		assert.Equal(t, 400, r.status, "%v: %s", c, r.body)
+	}
+}
+
+func TestUpload_PartsHaveItsTierAndEndWithIt(t *testing.T) {
+	w := inMemory(t, Config{})
+	w.resume("1")
+	record, part := w.gw.puts[0], w.gw.puts[1]
+	assert.Equal(t, model.TierRebuildable, part.Placed, "the tier of a part")
+	assert.Equal(t, record.Path, part.Source)
+}
+
+func TestUpload_IsNotCompletedWithAGapOrOtherContent(t *testing.T) {
+	w := inMemory(t, Config{})
+	at := uploadsURL + "/" + w.resume("1", "3").UploadID + "/complete"
+	for rest, want := range map[string]string{
+		`2`: "part 2 has not arrived", `1,"checksum_crc32c":"mnG7TA=="`: "their checksum_crc32c",
+	} {
+		assert.Contains(t, string(w.do("POST", at, strings.NewReader(`{"path":"/a","size_bytes":`+rest+`}`)).body), want)
 	}
 }

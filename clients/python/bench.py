@@ -5,12 +5,14 @@ depends little on what else runs here.
 """
 
 import argparse
+import contextlib
 import os
 import time
 
 import numpy as np
 
 import tiercel
+from tests import rig
 
 
 def cpu_of(pid: int) -> float:
@@ -25,11 +27,19 @@ def cpu_of(pid: int) -> float:
 
 def main() -> None:
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", default=None, help="default: TIERCEL_SERVER, or http://127.0.0.1:8880")
+    options.add_argument("--server", default=None, help="default: start bin/tiercel, or $TIERCEL, in a temporary folder")
     options.add_argument("--server-pid", type=int, default=0, help="process id of a local server, to see its CPU time")
     options.add_argument("--vectors", type=int, default=50_000)
     options.add_argument("--rounds", type=int, default=5)
     args = options.parse_args()
+    if args.server:
+        return measure(args)
+    with contextlib.closing(rig.Node()) as node:
+        args.server, args.server_pid = node.http, node.process.pid
+        measure(args)
+
+
+def measure(args: argparse.Namespace) -> None:
     c = tiercel.Client(args.server)
     vectors = np.random.default_rng(1).random((args.vectors, 768), np.float32)
     names = [f"{i}.npy" for i in range(args.vectors)]

@@ -24,6 +24,7 @@ from .errors import (
     WriteFailed,
 )
 from .types import FileInfo, Receipt, Replica, Tier, TierState
+from .upload import Upload
 from .writer import Writer
 
 __version__ = "0.1.0"
@@ -54,6 +55,7 @@ __all__ = [
     "TooLarge",
     "Unauthenticated",
     "Unavailable",
+    "Upload",
     "WriteFailed",
     "Writer",
 ]

@@ -99,6 +99,25 @@ def _update(crc: int, data: memoryview) -> int:
     return int(state[0])
 
 
+def _multiply(a: int, b: int) -> int:
+    """Multiplies modulo the CRC polynomial. The highest bit is the coefficient of x^0."""
+    product = 0
+    for bit in range(31, -1, -1):
+        product ^= b * (a >> bit & 1)
+        b = b >> 1 ^ 0x82F63B78 * (b & 1)
+    return product
+
+
+def join(first: int, second: int, second_bytes: int) -> int:
+    """Returns the CRC-32C of two pieces of content, one behind the other, from that of each."""
+    power = 1 << 31 - 8  # x^8, x^16, x^32, …
+    while second_bytes:
+        if second_bytes & 1:
+            first = _multiply(first, power)
+        power, second_bytes = _multiply(power, power), second_bytes >> 1
+    return first ^ second
+
+
 class Checksum:
     """The CRC-32C of what update has seen."""
 

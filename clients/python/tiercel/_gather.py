@@ -6,7 +6,7 @@ import io
 import itertools
 import json
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any, Iterable, Iterator, List, Optional, Tuple, Union
+from typing import TYPE_CHECKING, Any, Dict, Iterable, Iterator, List, Optional, Tuple, Union
 
 from . import _npy
 from ._calls import Backoff, Calls
@@ -21,14 +21,18 @@ PATHS = 1024  # of one request
 GATHER_BYTES = 4 << 20  # of one answer that is held in memory
 CONNECTIONS = 3
 
+Piece = Optional[Dict[str, int]]  # the range of each file, as the API takes it
 
-def read_many(calls: Calls, paths: Iterable[str], missing_ok: bool) -> Iterator[Tuple[str, Optional[bytes]]]:
+
+def read_many(
+    calls: Calls, paths: Iterable[str], missing_ok: bool, piece: Piece = None
+) -> Iterator[Tuple[str, Optional[bytes]]]:
     rest = iter(paths)
     while True:
         group = list(itertools.islice(rest, PATHS))
         if not group:
             return
-        for path, entry in zip(group, _read(calls, group)):
+        for path, entry in zip(group, _read(calls, group, piece)):
             if isinstance(entry, NotFound) and missing_ok:
                 yield path, None
             elif isinstance(entry, TiercelError):
@@ -42,19 +46,20 @@ def _about(path: str, error: TiercelError) -> TiercelError:
     return error
 
 
-def _ask(calls: Calls, paths: List[str], whole: bool = False) -> Answer:
-    return calls.call("POST", "/batch/read", body=json.dumps({"paths": paths}).encode(), whole=whole)
+def _ask(calls: Calls, paths: List[str], whole: bool = False, piece: Piece = None) -> Answer:
+    body = {"paths": paths, "ranges": [piece]} if piece else {"paths": paths}
+    return calls.call("POST", "/batch/read", body=json.dumps(body).encode(), whole=whole)
 
 
 def _again(entry: Union[bytes, TiercelError]) -> bool:
     return isinstance(entry, TiercelError) and (entry.code in NOTHING_DONE or entry.code in AMBIGUOUS)
 
 
-def _read(calls: Calls, paths: List[str]) -> Iterator[Union[bytes, TiercelError]]:
+def _read(calls: Calls, paths: List[str], piece: Piece = None) -> Iterator[Union[bytes, TiercelError]]:
     """Yields the content of each path, or why there is none. What may succeed later is tried again."""
     at, backoff = 0, Backoff(calls.settings.patience)
     while at < len(paths):
-        with _ask(calls, paths[at:]) as answer:
+        with _ask(calls, paths[at:], piece=piece) as answer:
             found = entries(io.BufferedReader(answer, 256 << 10))
             while at < len(paths):
                 try:

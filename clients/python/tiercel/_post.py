@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-import json
-import re
 from typing import Callable, Dict, List, Optional, Tuple
 
 from ._calls import Backoff, Calls
 from ._records import Batch
 from .errors import AMBIGUOUS, NOTHING_DONE, TiercelError, error_of
-
-# The end of an answer when each item was stored; then the receipts need not be read.
-_ALL_STORED = re.compile(rb'\],"stored":(\d+),"failed":0\}\s*\Z')
 
 Refused = List[Tuple[str, TiercelError]]
 
@@ -41,23 +36,17 @@ def _attempt(
 ) -> Tuple[Batch, TiercelError]:
     """Returns the items that should be sent again, and the error of one of them."""
     headers = {"Content-Type": "application/vnd.tiercel.records"}
-    answer = calls.call("POST", "/batch", query=query, headers=headers, body=batch.body, whole=True).data
+    answer = calls.json("POST", "/batch", batch.body, query={**query, "answer": "failures"}, headers=headers)
     last = TiercelError("the server did not answer for every item")
-    match = _ALL_STORED.search(answer, max(0, len(answer) - 100))
-    if match and int(match[1]) == len(batch):
-        stored(len(batch))
-        return Batch(), last
-    rest = set(range(len(batch)))
-    acknowledged = 0
-    for item in json.loads(answer)["items"]:
-        if "error" not in item:
-            acknowledged += 1
+    if answer["stored"] + len(answer["items"]) != len(batch):
+        return batch, last
+    rest = []
+    for item in answer["items"]:
+        error = error_of(item["status"], item["error"])
+        if error.code in NOTHING_DONE or error.code in AMBIGUOUS:
+            last = error
+            rest.append(item["index"])
         else:
-            error = error_of(item["status"], item["error"])
-            if error.code in NOTHING_DONE or error.code in AMBIGUOUS:
-                last = error
-                continue
             refused.append((batch.names[item["index"]], error))
-        rest.discard(item["index"])
-    stored(acknowledged)
-    return batch.only(sorted(rest)), last
+    stored(answer["stored"])
+    return batch.only(rest), last

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Iterable, Iterat
 
 from .client import Client
 from .types import FileInfo, Receipt
+from .upload import Upload
 from .writer import Writer
 
 if TYPE_CHECKING:
@@ -59,6 +60,18 @@ class AsyncClient:
     async def put(self, path: str, data: Any, **options: Any) -> Receipt:
         return await self._run(self.sync.put, path, data, **options)
 
+    async def upload(self, path: str, key: Optional[str] = None, **options: Any) -> AsyncUpload:
+        return AsyncUpload(self, await self._run(self.sync.upload, path, key, **options))
+
+    async def upload_file(self, path: str, source: Any, **options: Any) -> Receipt:
+        return await self._run(self.sync.upload_file, path, source, **options)
+
+    def uploads(self) -> AsyncIterator[Any]:
+        return self._each(self.sync.uploads)
+
+    async def abort_upload(self, upload_id: str) -> None:
+        await self._run(self.sync.abort_upload, upload_id)
+
     async def delete(self, path: str, **options: Any) -> None:
         await self._run(self.sync.delete, path, **options)
 
@@ -98,10 +111,8 @@ class AsyncClient:
     def list(self, prefix: str = "/") -> AsyncIterator[FileInfo]:
         return self._each(lambda: self.sync.list(prefix))
 
-    def read_many(
-        self, paths: Iterable[str], *, missing_ok: bool = False
-    ) -> AsyncIterator[Tuple[str, Optional[bytes]]]:
-        return self._each(lambda: self.sync.read_many(paths, missing_ok=missing_ok))
+    def read_many(self, paths: Iterable[str], **options: Any) -> AsyncIterator[Tuple[str, Optional[bytes]]]:
+        return self._each(lambda: self.sync.read_many(paths, **options))
 
     async def open(self, path: str, mode: str = "rb", **options: Any) -> AsyncFile:
         """Returns an AsyncFile; use it as `async with await c.open(path) as f`."""
@@ -142,6 +153,30 @@ class AsyncWriter:
     @property
     def failed(self) -> List[Tuple[str, Any]]:
         return self.sync.failed
+
+
+class AsyncUpload:
+    """An Upload whose methods are awaited. Await one `append` before the next."""
+
+    def __init__(self, client: AsyncClient, upload: Upload) -> None:
+        self._client, self.sync, self.id, self.path = client, upload, upload.id, upload.path
+
+    @property
+    def parts(self) -> int:
+        return self.sync.parts
+
+    @property
+    def size_bytes(self) -> int:
+        return self.sync.size_bytes
+
+    async def append(self, data: Any) -> None:
+        await self._client._run(self.sync.append, data)
+
+    async def put_part(self, number: int, data: Any) -> None:
+        await self._client._run(self.sync.put_part, number, data)
+
+    async def complete(self, last: Optional[int] = None) -> Receipt:
+        return await self._client._run(self.sync.complete, last)
 
 
 class AsyncFile:

@@ -25,6 +25,7 @@ from ._crc32c import Checksum
 from ._http import parse_servers
 from .errors import Corrupt, InvalidArgument, NotFound, error_of
 from .types import FileInfo, Receipt, Tier
+from .upload import Upload, upload_file
 
 if TYPE_CHECKING:
     import numpy as np
@@ -125,16 +126,7 @@ class Client:
                     if_none_match=if_none_match,
                     idempotency_key=idempotency_key,
                 )
-        headers = {"Idempotency-Key": idempotency_key or uuid.uuid4().hex}
-        for name, value in (
-            ("X-Storage-Tier", tier),
-            ("Content-Type", content_type),
-            ("If-Match", if_match),
-            ("If-None-Match", if_none_match),
-        ):
-            if value is not None:
-                headers[name] = str(value)
-        headers.update({"X-Meta-" + name: value for name, value in (meta or {}).items()})
+        headers = {**_describe(idempotency_key, tier, meta, content_type), **_conditions(if_match, if_none_match)}
         content = _body.whole(data)
         if content is not None:
             sent = Checksum()
@@ -149,6 +141,43 @@ class Client:
                 f"{path} was stored with the checksum {receipt.checksum_crc32c} instead of {sent.text()}: store it again"
             )
         return receipt
+
+    def upload(
+        self,
+        path: str,
+        key: Optional[str] = None,
+        *,
+        tier: Optional[Tier] = None,
+        meta: Optional[Mapping[str, str]] = None,
+        content_type: Optional[str] = None,
+        if_match: Optional[str] = None,
+        if_none_match: Optional[str] = None,
+    ) -> Upload:
+        """Begins an upload in parts, or resumes the one that is under way with the same path and key.
+
+        Raises Conflict if that one has another tier, type or metadata. The conditions are judged by `complete`.
+        """
+        headers = _describe(key, tier, meta, content_type)
+        state = self._calls.json("POST", "/uploads", b"", query={"path": path}, headers=headers)
+        return Upload(self._calls, state, _conditions(if_match, if_none_match))
+
+    def upload_file(self, path: str, source: Union[str, "os.PathLike[str]"], **options: Any) -> Receipt:
+        """Stores a local file in parts, with the options of upload. After a crash, the same call on the same machine
+        sends only the parts that are missing or have changed."""
+        return upload_file(self, path, source, options)
+
+    def uploads(self) -> Iterator[Dict[str, Any]]:
+        """Yields the uploads that are under way: upload_id, path, tier, started_at and size_bytes of each."""
+        for page in self._pages({}, "/uploads"):
+            yield from page["uploads"]
+
+    def abort_upload(self, upload_id: str) -> None:
+        """Deletes an upload and its parts."""
+        try:
+            self._calls.call("DELETE", "/uploads/" + upload_id).close()
+        except NotFound as e:
+            if not e.maybe_done:
+                raise
 
     def writer(
         self,
@@ -220,10 +249,15 @@ class Client:
             return _streams.FileWriter(self, path, options)
         raise InvalidArgument('the mode must be "rb" or "wb"; io.TextIOWrapper makes text of either')
 
-    def read_many(self, paths: Iterable[str], *, missing_ok: bool = False) -> Iterator[Tuple[str, Optional[bytes]]]:
+    def read_many(
+        self, paths: Iterable[str], *, missing_ok: bool = False, start: int = 0, end: Optional[int] = None
+    ) -> Iterator[Tuple[str, Optional[bytes]]]:
         """Yields path and content of many files, in order, with few requests. With `missing_ok` the content of a
-        missing file is None; otherwise NotFound is raised."""
-        return _gather.read_many(self._calls, paths, missing_ok)
+        missing file is None; otherwise NotFound is raised. `start` and `end` select the same bytes of each file."""
+        if end is not None and end <= start:
+            raise InvalidArgument("end must be greater than start")
+        piece = {"offset_bytes": start, "length_bytes": end - start if end else 0} if start or end else None
+        return _gather.read_many(self._calls, paths, missing_ok, piece)
 
     def gather(self, paths: Iterable[str], *, out: Optional[np.ndarray] = None) -> np.ndarray:
         """Returns many .npy files of the same shape and type as one array: the first axis is that of `paths`."""
@@ -267,9 +301,9 @@ class Client:
             folders.extend(page["prefixes"])
         return files, folders
 
-    def _pages(self, query: Dict[str, str]) -> Iterator[Any]:
+    def _pages(self, query: Dict[str, str], route: str = "/files") -> Iterator[Any]:
         while True:
-            page = self._calls.json("GET", "/files", query=query)
+            page = self._calls.json("GET", route, query=query)
             yield page
             if not page["next_cursor"]:
                 return
@@ -279,6 +313,21 @@ class Client:
         """Returns the state of the cluster, as GET /cluster/status describes it."""
         answer: Dict[str, Any] = self._calls.json("GET", "/cluster/status")
         return answer
+
+
+def _describe(
+    key: Optional[str], tier: Optional[Tier], meta: Optional[Mapping[str, str]], content_type: Optional[str]
+) -> Dict[str, str]:
+    headers = _given({"Idempotency-Key": key or uuid.uuid4().hex, "X-Storage-Tier": tier, "Content-Type": content_type})
+    return {**headers, **{"X-Meta-" + name: value for name, value in (meta or {}).items()}}
+
+
+def _conditions(if_match: Optional[str], if_none_match: Optional[str]) -> Dict[str, str]:
+    return _given({"If-Match": if_match, "If-None-Match": if_none_match})
+
+
+def _given(headers: Mapping[str, Any]) -> Dict[str, str]:
+    return {name: str(value) for name, value in headers.items() if value is not None}
 
 
 def _file(path: str) -> str:

@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	tiercel "tiercel/clients/go"
+	goclient "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/internal/procs"
@@ -40,7 +40,7 @@ func (w *contract) upload() []string {
 // uploader uses a cluster by plain requests, the Go client and the command line.
 type uploader struct {
 	*contract
-	client *tiercel.Client
+	client *goclient.Client
 }
 
 func TestUploads(t *testing.T) {
@@ -59,14 +59,14 @@ func TestUploads(t *testing.T) {
 	run("put-resumes-after-kill-9", (*uploader).killed)
 }
 
-func tenantClient(t *testing.T, server, tenant string) *tiercel.Client {
-	client, err := tiercel.New(tiercel.Options{Server: server, Tenant: tenant, Timeout: procs.Patience})
+func tenantClient(t *testing.T, server, tenant string) *goclient.Client {
+	client, err := goclient.New(goclient.Options{Server: server, Tenant: tenant, Timeout: procs.Patience})
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
 
-func textSource(text string) tiercel.Source { return tiercel.BytesSource([]byte(text)) }
+func textSource(text string) goclient.Source { return goclient.BytesSource([]byte(text)) }
 
 func (w *uploader) open() []api.Upload {
 	var list api.UploadList
@@ -75,7 +75,7 @@ func (w *uploader) open() []api.Upload {
 }
 
 func (w *uploader) completion() {
-	u, err := w.client.BeginUpload(w.t.Context(), "/a", "", tiercel.PutOptions{})
+	u, err := w.client.BeginUpload(w.t.Context(), "/a", "", goclient.PutOptions{})
 	require.NoError(w.t, err)
 	at := "/uploads/" + u.ID()
 	refuses := func(body, want string) {
@@ -110,30 +110,30 @@ func (w *uploader) completion() {
 
 func (w *uploader) rules() {
 	t, ctx, client := w.t, w.t.Context(), tenantClient(w.t, w.base, "small")
-	old, err := client.Put(ctx, "/vectors/a", textSource("old"), tiercel.PutOptions{IfNoneMatch: "*"})
+	old, err := client.Put(ctx, "/vectors/a", textSource("old"), goclient.PutOptions{IfNoneMatch: "*"})
 	require.NoError(t, err)
 	require.NotEqual(t, 1, old.Tier.Achieved, "the path has a tier of its own")
-	begin := func(o tiercel.PutOptions) *tiercel.Upload {
+	begin := func(o goclient.PutOptions) *goclient.Upload {
 		u, err := client.BeginUpload(ctx, "/vectors/a", "key", o)
 		require.NoError(t, err)
 		return u
 	}
-	u := begin(tiercel.PutOptions{IfNoneMatch: "*"})
+	u := begin(goclient.PutOptions{IfNoneMatch: "*"})
 	require.NoError(t, u.PutPart(ctx, 1, textSource("new")))
 	_, err = u.Complete(ctx, 1)
 	require.Equal(t, model.CodePreconditionFailed, model.CodeOf(err), "the condition of a completion")
 	status, _ := w.do("DELETE", "/uploads/"+u.ID(), "")
 	assert.Equal(t, 404, status, "the upload of another tenant")
-	u = begin(tiercel.PutOptions{IfMatch: old.ETag})
+	u = begin(goclient.PutOptions{IfMatch: old.ETag})
 	parts, size := u.Stored()
 	assert.EqualValues(t, 3, size)
 	receipt, err := u.Complete(ctx, parts)
 	require.NoError(t, err)
 	assert.Equal(t, old.Tier.Achieved, receipt.Tier.Achieved)
-	_, err = client.Put(ctx, "/vectors/a", textSource("stale"), tiercel.PutOptions{IfMatch: old.ETag})
+	_, err = client.Put(ctx, "/vectors/a", textSource("stale"), goclient.PutOptions{IfMatch: old.ETag})
 	assert.Equal(t, model.CodePreconditionFailed, model.CodeOf(err))
 
-	u = begin(tiercel.PutOptions{Tier: model.TierCritical})
+	u = begin(goclient.PutOptions{Tier: model.TierCritical})
 	require.NoError(t, u.PutPart(ctx, 1, textSource(strings.Repeat("x", 600))))
 	for part, err := range client.List(ctx, model.PartsDir, "") {
 		require.NoError(t, err)
@@ -205,7 +205,7 @@ func (w *uploader) changedSource() {
 	try := func(content string, modified int64) []string {
 		require.NoError(t, os.WriteFile(f.Name(), []byte(content), 0o600))
 		require.NoError(t, os.Chtimes(f.Name(), time.Time{}, time.Unix(modified, 0)))
-		_, err := tenantClient(t, address, "").UploadFile(t.Context(), "/changed", f, tiercel.PutOptions{})
+		_, err := tenantClient(t, address, "").UploadFile(t.Context(), "/changed", f, goclient.PutOptions{})
 		require.Error(t, err)
 		require.Len(t, w.open(), 1)
 		return sent()
@@ -215,8 +215,8 @@ func (w *uploader) changedSource() {
 	assert.Len(t, try("two", 1), 1, "other content at the same time")
 	assert.Len(t, try("two", 2), 1, "another time")
 	touch := func(int64) { assert.NoError(t, os.Chtimes(f.Name(), time.Time{}, time.Unix(3, 0))) }
-	_, err = w.client.UploadFile(t.Context(), "/changed", f, tiercel.PutOptions{Progress: touch})
-	assert.ErrorIs(t, err, tiercel.ErrFileChanged)
+	_, err = w.client.UploadFile(t.Context(), "/changed", f, goclient.PutOptions{Progress: touch})
+	assert.ErrorIs(t, err, goclient.ErrFileChanged)
 	assert.Empty(t, w.open())
 }
 

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// directoryCommand times 'tiercel put' of a directory of small files: to a new path, and again when nothing has changed.
+func directoryCommand(ctx context.Context, w io.Writer, arguments []string) error {
+	flags, size := newFlags("directory"), byteSize(4<<10)
+	binary := flags.String("binary", "bin/tiercel", "the `program`, both server and client")
+	dataDir := flags.String("data-dir", "", "where to put the temporary `directory`")
+	files := flags.Int("files", 20_000, "in the directory")
+	rounds := flags.Int("rounds", 3, "each to a new path")
+	flags.Var(&size, "size", "of each file")
+	if err := parse(flags, arguments); err != nil {
+		return err
+	}
+	fmt.Fprintln(w, machine())
+	return withServer(*binary, *dataDir, func(s *server, dir string) error {
+		source := filepath.Join(dir, "source")
+		if err := writeDirectory(source, *files, int(size)); err != nil {
+			return err
+		}
+		for run := range 2 * *rounds {
+			target := fmt.Sprint("/models/", run/2)
+			put := exec.CommandContext(ctx, *binary, "put", source, target, "--server", s.http, "--output", "json")
+			out, err := put.Output()
+			var sum struct{ Files, Seconds float64 }
+			if err == nil {
+				err = json.Unmarshal(out, &sum)
+			}
+			if err != nil {
+				return fmt.Errorf("tiercel put: %w: %.500s", err, out)
+			}
+			fmt.Fprintf(w, "%-5s %6.0f of %d files sent in %5.2f s; CPU of the client %.2f s\n", []string{"new", "again"}[run%2],
+				sum.Files, *files, sum.Seconds, (put.ProcessState.UserTime() + put.ProcessState.SystemTime()).Seconds())
+		}
+		return nil
+	})
+}
+
+func writeDirectory(dir string, files, size int) error {
+	content := make([]byte, size)
+	fillRandom(content, 1)
+	err := os.Mkdir(dir, 0o777)
+	for i := 0; i < files && err == nil; i++ {
+		err = os.WriteFile(filepath.Join(dir, fmt.Sprint(i, ".bin")), content, 0o666)
+	}
+	return err
+}

@@ -1,0 +1,128 @@
+"""Uploads that pause and resume."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+import os
+import socket
+from typing import TYPE_CHECKING, Any, Dict, Iterator, Mapping, Optional, Tuple, Union
+
+from ._calls import Calls, SourceError
+from ._crc32c import join
+from .errors import Conflict, NotFound, PreconditionFailed, QuotaExceeded
+from .types import Receipt
+
+if TYPE_CHECKING:
+    from .client import Client
+
+# The first parts of a file have PART_BYTES. Later ones grow, so that 10,000 parts hold the largest file.
+PART_BYTES = 16 << 20
+PARTS_OF_A_SIZE = 128
+
+
+class Upload:
+    """A file that is stored in parts; see Client.upload. It may pause for days, and another process may continue it."""
+
+    def __init__(self, calls: Calls, state: Mapping[str, Any], conditions: Mapping[str, str]) -> None:
+        self.id: str = state["upload_id"]
+        self.path: str = state["path"]
+        self._calls, self._conditions = calls, conditions
+        self._parts: Dict[int, Any] = {part["number"]: part for part in state.get("parts", ())}
+
+    @property
+    def parts(self) -> int:
+        """How many parts have arrived without a gap. A producer continues from there."""
+        return next(n for n in range(len(self._parts) + 1) if n + 1 not in self._parts)
+
+    @property
+    def size_bytes(self) -> int:
+        """The size of those parts."""
+        return sum(self._parts[n + 1]["size_bytes"] for n in range(self.parts))
+
+    def append(self, data: Union[bytes, bytearray, memoryview]) -> None:
+        """Stores the next part. When this returns, it is as durable as a file of the upload's tier."""
+        self.put_part(self.parts + 1, data)
+
+    def put_part(self, number: int, data: Union[bytes, bytearray, memoryview]) -> None:
+        """Stores the part with a number from 1 to 10,000, unless it has arrived with the same SHA-256."""
+        content = memoryview(data).cast("B")
+        digest = hashlib.sha256(content).digest()
+        if self._parts.get(number, {}).get("sha256") != digest.hex():
+            headers = {"Content-Digest": f"sha-256=:{base64.b64encode(digest).decode()}:"}
+            self._parts[number] = self._calls.json(
+                "PUT", f"/uploads/{self.id}", content, query={"part": str(number)}, headers=headers
+            )
+
+    def complete(self, last: Optional[int] = None) -> Receipt:
+        """Makes the file of all parts, or of the parts 1 to `last`. The upload stays open after a refusal.
+
+        Raises Conflict if a part is missing, or if another client has replaced one.
+        """
+        if not self._parts and last is None:
+            self.append(b"")
+        size = crc = 0
+        for number in range(1, (max(self._parts) if last is None else last) + 1):
+            part = self._parts.get(number)
+            if part is None:
+                raise Conflict(f"part {number} of {self.path} has not been stored")
+            size += part["size_bytes"]
+            crc = join(crc, int.from_bytes(base64.b64decode(part["checksum_crc32c"]), "big"), part["size_bytes"])
+        checksum = base64.b64encode(crc.to_bytes(4, "big")).decode()
+        whole = {"path": self.path, "size_bytes": size, "checksum_crc32c": checksum}
+        try:
+            return Receipt.of(self._calls.json("POST", f"/uploads/{self.id}/complete", whole, headers=self._conditions))
+        except Conflict as e:
+            self._parts.pop(int(e.details.get("missing_part", 0)), None)  # the cluster has lost it
+            raise
+
+
+def _cut(size: int) -> Iterator[Tuple[int, int]]:
+    """Yields offset and length of each part of a file; an empty file has one."""
+    at = count = 0
+    while at < size or not count:
+        length = min(size - at, PART_BYTES * (1 + count // PARTS_OF_A_SIZE))
+        yield at, length
+        at, count = at + length, count + 1
+
+
+def upload_file(client: Client, path: str, source: Union[str, "os.PathLike[str]"], options: Dict[str, Any]) -> Receipt:
+    key = hashlib.sha256(os.fsencode(socket.gethostname() + "\0" + os.path.abspath(source))).hexdigest()
+    with open(source, "rb") as file:
+        try:
+            upload = client.upload(path, key, **options)
+        except Conflict as e:  # it was begun with other options
+            if "upload_id" not in e.details:
+                raise
+            client.abort_upload(e.details["upload_id"])
+            upload = client.upload(path, key, **options)
+        try:
+            return _store(upload, file)
+        except (PreconditionFailed, QuotaExceeded):
+            with contextlib.suppress(NotFound):
+                client.abort_upload(upload.id)
+            raise
+
+
+def _store(upload: Upload, file: Any) -> Receipt:
+    """Sends the parts and completes the upload. A part that the cluster has lost meanwhile is sent once more."""
+    before = os.fstat(file.fileno())
+    parts = dict(enumerate(_cut(before.st_size), 1))
+    due, resent = list(parts), set()
+    while True:
+        for number in due:
+            at, length = parts[number]
+            file.seek(at)
+            upload.put_part(number, file.read(length))
+        after = os.fstat(file.fileno())
+        if (after.st_size, after.st_mtime_ns) != (before.st_size, before.st_mtime_ns):
+            raise SourceError(f"{file.name} changed while it was read, so it was not stored; upload it again")
+        try:
+            return upload.complete(len(parts))
+        except Conflict as e:
+            lost = int(e.details.get("missing_part", 0))
+            if lost not in parts or lost in resent:
+                raise
+            due = [lost]
+            resent.add(lost)
