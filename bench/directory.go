@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 )
 
-// directoryCommand times 'tiercel put' of a directory of small files: to a new path, and again when nothing has changed.
+// directoryCommand times 'tiercel put' of a directory of small files: to a new path, and again unchanged.
 func directoryCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	flags, size := newFlags("directory"), byteSize(4<<10)
 	binary := flags.String("binary", "bin/tiercel", "the `program`, both server and client")
@@ -38,8 +38,9 @@ func directoryCommand(ctx context.Context, w io.Writer, arguments []string) erro
 			if err != nil {
 				return fmt.Errorf("tiercel put: %w: %.500s", err, out)
 			}
-			fmt.Fprintf(w, "%-5s %6.0f of %d files sent in %5.2f s; CPU of the client %.2f s\n", []string{"new", "again"}[run%2],
-				sum.Files, *files, sum.Seconds, (put.ProcessState.UserTime() + put.ProcessState.SystemTime()).Seconds())
+			fmt.Fprintf(w, "%-5s %6.0f of %d files sent in %5.2f s; CPU of the client %.2f s\n",
+				[]string{"new", "again"}[run%2], sum.Files, *files, sum.Seconds,
+				(put.ProcessState.UserTime() + put.ProcessState.SystemTime()).Seconds())
 		}
 		return nil
 	})

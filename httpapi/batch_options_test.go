@@ -46,7 +46,8 @@ func TestBatch_MetadataOfRecordsObeysTheRulesOfHeaders(t *testing.T) {
 		&messages.BatchRecord{Path: "b", Meta: map[string]string{"/etag": "hidden"}},
 		&messages.BatchRecord{Path: "c", Meta: map[string]string{"a": "b\r\nSet-Cookie: c"}},
 		&messages.BatchRecord{Path: "d", ContentType: "a\r\nb"}))
-	assert.Equal(t, []string{"/a 201", "/b invalid_argument", "/c invalid_argument", "/d invalid_argument"}, answer.outcomes(t))
+	assert.Equal(t, []string{"/a 201", "/b invalid_argument", "/c invalid_argument", "/d invalid_argument"},
+		answer.outcomes(t))
 
 	stat := func() reply { return w.do("POST", batchURL+"/stat", strings.NewReader(`{"paths":["/b","/a"]}`)) }
 	var list api.FileDetailsList

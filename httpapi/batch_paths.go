@@ -10,7 +10,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// decodePaths reads {"paths":["/a",…],"ranges"?:[…]} and nothing else. A path that no file can have refuses the request.
+// decodePaths reads {"paths":["/a",…],"ranges"?:[…]}. A path that no file can have refuses the request.
 func decodePaths(text []byte) (paths []string, ranges []api.BatchRange, err error) {
 	dec, err := decoderOf(text)
 	if err != nil {

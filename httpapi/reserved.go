@@ -47,7 +47,8 @@ func listVisible(ctx context.Context, gw Gateway, req *messages.List) (*messages
 func checkWritable(paths ...string) error {
 	if slices.ContainsFunc(paths, model.InRecordsDir) {
 		return model.Errorf(model.CodeInvalidArgument, "check path",
-			"%s holds the settings of buckets and unfinished uploads; change them with an S3 client or /uploads", model.RecordsDir)
+			"%s holds the settings of buckets and unfinished uploads; change them with an S3 client or /uploads",
+			model.RecordsDir)
 	}
 	return nil
 }

@@ -174,7 +174,7 @@ func (m *completion) chooseParts(ctx context.Context, u *upload) ([]*messages.Li
 }
 
 func errPartMissing(number int, why string) error {
-	return model.Errorf(model.CodeConflict, opComplete, "part %d %s; send it, and complete the upload again", number, why).
+	return model.Errorf(model.CodeConflict, opComplete, "part %d %s; send it, and complete again", number, why).
 		With("missing_part", strconv.Itoa(number))
 }
 

@@ -144,7 +144,8 @@ func (c *call) beginUpload() error {
 	if err != nil {
 		return err
 	}
-	if r := u.record; r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType || !maps.Equal(r.Meta, req.Meta) {
+	r := u.record
+	if r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType || !maps.Equal(r.Meta, req.Meta) {
 		return model.Errorf(model.CodeConflict, "begin upload", "the upload %s has this path and Idempotency-Key, but "+
 			"another tier, type or metadata; abort it, or take another key", u.id()).With("upload_id", u.id())
 	}

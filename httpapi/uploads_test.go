@@ -65,7 +65,8 @@ func TestUpload_RefusesWhatItWouldIgnore(t *testing.T) {
 		{"PUT", at + "?part=1", "x", "X-Storage-Tier: 1"}, {"PUT", at + "?part=1", "x", "X-Checksum-Crc32c: mnG7TA=="},
 		{"PUT", at + "?part=1", "x", "Content-Range: bytes 0-0/2"},
 		{"GET", "/link-00", ""}, {"GET", "?limt=1", ""}, {"DELETE", at + "?part=1", ""},
-		{"POST", at + "/complete", `{"path":"/a"}`}, {"POST", at + "/complete", `{"path":"/a","size_bytes":1,"sha256":""}`},
+		{"POST", at + "/complete", `{"path":"/a"}`},
+		{"POST", at + "/complete", `{"path":"/a","size_bytes":1,"sha256":""}`},
 	} {
 		r := w.do(c[0], uploadsURL+c[1], strings.NewReader(c[2]), c[3:]...)
 		assert.Equal(t, 400, r.status, "%v: %s", c, r.body)

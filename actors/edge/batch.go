@@ -209,7 +209,8 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 		}
 	}
 	b.group.items = append(b.group.items, item{
-		path: it.Path, tier: it.Tier, from: from, to: to, contentType: it.ContentType, key: it.IdempotencyKey, meta: it.Meta,
+		path: it.Path, tier: it.Tier, from: from, to: to,
+		contentType: it.ContentType, key: it.IdempotencyKey, meta: it.Meta,
 	})
 	return nil
 }

@@ -90,8 +90,8 @@ func (u *Upload) part(number int) (part, bool) {
 // concurrently. When it returns, the part is as durable as a file of the upload's tier.
 func (u *Upload) PutPart(ctx context.Context, number int, src Source) error {
 	k := &call{
-		op: "put " + u.path, method: http.MethodPut, path: "/uploads/" + u.id, query: given("part", strconv.Itoa(number)),
-		header: http.Header{},
+		op: "put " + u.path, method: http.MethodPut, path: "/uploads/" + u.id,
+		query: given("part", strconv.Itoa(number)), header: http.Header{},
 	}
 	stored, err := u.c.sendContent(ctx, k, src, u.o.Progress) // the answer has size and checksum as a receipt has them
 	if err == nil {
@@ -110,7 +110,9 @@ func (u *Upload) Complete(ctx context.Context, last int) (api.Receipt, error) {
 	if count < last {
 		return api.Receipt{}, model.Errorf(model.CodeConflict, k.op, "part %d has not been stored", count+1)
 	}
-	err := k.carryJSON(api.UploadCompletion{Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc)})
+	err := k.carryJSON(api.UploadCompletion{
+		Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc),
+	})
 	if err != nil {
 		return api.Receipt{}, err
 	}

@@ -27,7 +27,7 @@ def cpu_of(pid: int) -> float:
 
 def main() -> None:
     options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    options.add_argument("--server", default=None, help="default: start bin/tiercel, or $TIERCEL, in a temporary folder")
+    options.add_argument("--server", default=None, help="default: start bin/tiercel, or $TIERCEL")
     options.add_argument("--server-pid", type=int, default=0, help="process id of a local server, to see its CPU time")
     options.add_argument("--vectors", type=int, default=50_000)
     options.add_argument("--rounds", type=int, default=5)

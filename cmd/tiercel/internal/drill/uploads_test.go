@@ -170,8 +170,8 @@ func (w *uploader) run(args ...string) string {
 	return string(out)
 }
 
-// front returns the URL of a proxy for a node. It answers 403 if pass refuses a request, and sent returns the numbers of
-// the parts that have passed since its last call.
+// front returns the URL of a proxy for a node. It answers 403 if pass refuses a request, and sent returns the numbers
+// of the parts that have passed since its last call.
 func (w *uploader) front(pass func(*http.Request) bool) (address string, sent func() []string) {
 	node, err := url.Parse(w.base)
 	require.NoError(w.t, err)

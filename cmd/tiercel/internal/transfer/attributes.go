@@ -20,13 +20,15 @@ const metaMode = "permissions"
 // options returns how a file is stored. info is nil for a stream.
 func (p *putter) options(target string, info fs.FileInfo) tiercel.PutOptions {
 	o := tiercel.PutOptions{
-		Tier: p.o.Tier, Meta: p.o.Meta, ContentType: mime.TypeByExtension(path.Ext(target)), Progress: p.o.Progress.Moved,
+		Tier: p.o.Tier, Meta: p.o.Meta, ContentType: mime.TypeByExtension(path.Ext(target)),
+		Progress: p.o.Progress.Moved,
 	}
 	if info == nil {
 		return o
 	}
 	meta, total := map[string]string{
-		metaMode: fmt.Sprintf("%04o", uint32(info.Mode().Perm())), tiercel.MetaModified: tiercel.FormatModified(info.ModTime()),
+		metaMode:             fmt.Sprintf("%04o", uint32(info.Mode().Perm())),
+		tiercel.MetaModified: tiercel.FormatModified(info.ModTime()),
 	}, 0
 	maps.Copy(meta, p.o.Meta)
 	for name, value := range meta {

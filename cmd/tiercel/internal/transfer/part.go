@@ -62,8 +62,8 @@ func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name st
 	g.count(file.Path, info, err)
 }
 
-// storedReadOnly reports whether a local file is read-only just as the stored one is. An earlier get has made it so, and
-// the next one may replace it.
+// storedReadOnly reports whether a local file is read-only just as the stored one is. An earlier get has made it so,
+// and the next one may replace it.
 func (g *getter) storedReadOnly(ctx context.Context, file api.File, old fs.FileInfo) bool {
 	if old == nil || old.Mode()&0o200 != 0 {
 		return false
