@@ -1,3 +1,4 @@
+import importlib.util
 import os
 import re
 import subprocess
@@ -14,11 +15,13 @@ NOT_INSTALLED = "import fsspec; fsspec.register_implementation('tiercel', 'tierc
 
 class Readme(unittest.TestCase):
     def test_the_examples_run(self) -> None:
-        for module in ("numpy", "pandas", "fsspec", "torch"):
-            if subprocess.run([sys.executable, "-c", "import " + module], stderr=subprocess.DEVNULL).returncode:
+        for module in ("numpy", "pandas", "fsspec"):
+            if not importlib.util.find_spec(module):
                 self.skipTest("needs " + module)
         with open(os.path.join(HERE, "README.md"), encoding="utf-8") as f:
             examples = re.findall(r"```python\n(.*?)```", f.read(), re.DOTALL)
+        if not importlib.util.find_spec("torch"):
+            examples = [re.sub(r".*ArrayDataset.*", "", example) for example in examples]
         with tempfile.TemporaryDirectory() as place:
             run = subprocess.run(
                 [sys.executable, "-W", "ignore", "-c", NOT_INSTALLED + "\n".join(examples)],
