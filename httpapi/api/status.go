@@ -15,7 +15,7 @@ type ClusterStatus struct {
 	StormBrake     *StormBrake        `json:"storm_brake"`       // null: not known
 	Archive        *StatusArchive     `json:"archive,omitempty"` // absent: there is none, or the master did not answer soon
 	License        *License           `json:"license"`           // null: not known; without its features
-	// Unchecked: no quorum was asked; this is what the node that answers last knew.
+	// Unchecked is true if no quorum confirmed the answer, so it may be stale.
 	Unchecked bool      `json:"unchecked,omitempty"`
 	Warnings  []Warning `json:"warnings"` // the most severe first
 	Unknown   []string  `json:"unknown"`

@@ -11,7 +11,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// maxKnownDirectories bounds what clashes remembers; it asks again for the rest.
+// maxKnownDirectories limits the cache of directories.
 const maxKnownDirectories = 100_000
 
 // After listAfterChecks files of one directory it is listed once, unless it has more than maxListedEntries.
@@ -28,7 +28,7 @@ type clashes struct {
 
 type remoteDirectory struct {
 	once  sync.Once
-	empty bool  // nothing was below it when it was looked at
+	empty bool  // it had no files when it was checked
 	err   error // it cannot take files
 
 	checks         atomic.Int64 // of files in it
@@ -40,8 +40,8 @@ func newClashes(c *tiercel.Client) *clashes {
 	return &clashes{c: c, known: map[string]*remoteDirectory{}}
 }
 
-// check returns an error if a file at target would clash with what is stored: files
-// below it, or a file that has the name of a directory above it.
+// check returns an error if a file at target would clash with stored files: files below it, or a file that has the name
+// of a directory above it.
 func (s *clashes) check(ctx context.Context, target string) error {
 	above := s.directory(ctx, path.Dir(target))
 	if above.err != nil || above.empty {
@@ -102,8 +102,8 @@ func (s *clashes) directory(ctx context.Context, dir string) *remoteDirectory {
 	return d
 }
 
-// look asks the server about a directory. Only where nothing is yet can a new file be the
-// first to clash, so no more is asked about a directory in use, or those above it.
+// look asks the server about a directory. If it already has files, a new file adds no clash with it or its parents, so
+// these are not checked.
 func (s *clashes) look(ctx context.Context, dir string, parentKnown bool) (empty bool, err error) {
 	if dir == "" {
 		return false, nil

@@ -1,10 +1,8 @@
-// Package transfer copies between the local file system and Tiercel, and
-// repeats calls over all files below a path. It owns how local names and paths
-// map to each other, the walk, the pool of workers, and the tally of what went
-// well and what did not; one bad file never stops the others, a server that
-// cannot be reached does.
+// Package transfer copies between the local file system and Tiercel, and repeats calls over all files below a path. It
+// owns how local names and paths map to each other, the walk, the pool of workers, and the tally of results. A failed
+// file does not stop the others; an unreachable server does.
 //
-// The one rule of names, in both directions, for SRC and DST:
+// SRC and DST follow the same rules in both directions:
 //
 //   - DST that ends in "/" is a directory: SRC arrives in it under its own name.
 //   - DST without it is the new name of SRC (there is only one then). A single file goes

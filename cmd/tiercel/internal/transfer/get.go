@@ -17,7 +17,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// GetOptions are the knobs of Get.
+// GetOptions configures Get.
 type GetOptions struct {
 	Past     Past
 	Jobs     int
@@ -26,9 +26,8 @@ type GetOptions struct {
 	Stdout   io.Writer // for the target "-"
 }
 
-// Get fetches the file at source, or all files below it, to the local dst. The
-// error is ErrUsage, or that there is nothing at source or it cannot be
-// looked up, or that dst cannot be made; the rest is in the summary.
+// Get fetches the file at source, or all files below it, to the local dst. It returns an error for wrong usage
+// (ErrUsage), if source cannot be found, or if dst cannot be created. Other failures are in the summary.
 func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOptions) (Summary, error) {
 	if err := checkRemote(source, model.CheckStoredPath); err != nil {
 		return Summary{}, err
@@ -60,7 +59,7 @@ type getter struct {
 	tally *tally
 }
 
-// named fetches what is stored under a name without a final slash.
+// named fetches the file or directory at a name without a final slash.
 func (g *getter) named(ctx context.Context, source, dst string) error {
 	info, err := g.c.Head(ctx, source)
 	if model.CodeOf(err) == model.CodeNotFound {
@@ -103,7 +102,7 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 		}
 		return nil
 	}
-	// A link that is named is followed wherever it leads, as cp does it.
+	// Like cp, follow a symbolic link that the user named.
 	if link, failed := os.Lstat(dst); failed == nil && link.Mode()&fs.ModeSymlink != 0 && (err != nil || !info.IsDir()) {
 		to, err := filepath.EvalSymlinks(dst)
 		if err != nil {
@@ -138,7 +137,7 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 		return nothingThen("get", source)
 	case !exists:
 		if name, cut := strings.CutSuffix(source, "/"); cut && name != "" {
-			// An error of this question is none of what was asked.
+			// This lookup only improves the message, so its error is ignored.
 			if _, isFile, err := g.c.Find(ctx, name); err == nil && isFile {
 				return model.Errorf(model.CodeNotFound, "get "+source, "it is a file, not a directory; leave out the final /")
 			}
@@ -185,7 +184,7 @@ func (g *getter) count(path string, info tiercel.Info, err error) {
 	g.tally.done(info.SizeBytes)
 }
 
-// openRoot makes and opens the directory that nothing is written outside of.
+// openRoot creates and opens the target directory. All writes are confined to it.
 func openRoot(dir string) (*os.Root, error) {
 	if info, err := os.Stat(filepath.Clean(dir)); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("%s is a file, not a directory", shown(dir))
@@ -200,7 +199,7 @@ func openRoot(dir string) (*os.Root, error) {
 	return root, nil
 }
 
-// streamSink is standard output, a pipe or a device: what is written cannot be taken back.
+// streamSink is standard output, a pipe or a device. It cannot restart after the first write.
 type streamSink struct {
 	w       io.Writer
 	written bool

@@ -22,8 +22,8 @@ func lockFile(f *os.File) (bool, error) {
 // waitForLock takes such a lock as soon as nobody else holds it.
 func waitForLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX) }
 
-// sameOwner gives f the owner and group of old, and reports whether f can take its place:
-// not if old has other names, which would keep the old content.
+// sameOwner gives f the owner and group of old, and reports whether f can take its place. It cannot if old has other
+// hard links, which would keep the old content.
 func sameOwner(f *os.File, old fs.FileInfo) bool {
 	was, ok := old.Sys().(*syscall.Stat_t)
 	if !ok || was.Nlink > 1 {

@@ -10,7 +10,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// ErrUsage marks a request that cannot be meant, as opposed to one that failed.
+// ErrUsage marks an invalid request, as opposed to a failed one.
 var ErrUsage = errors.New("wrong usage")
 
 func usagef(format string, args ...any) error {
@@ -40,7 +40,7 @@ func remoteTarget(source, dst string) string {
 	return strings.TrimSuffix(dst, "/")
 }
 
-// checkRemote refuses a target that is no path, with or without a final slash.
+// checkRemote refuses a target that is not a valid path, with or without a final slash.
 func checkRemote(dst string, check func(string) error) error {
 	if dst == "/" {
 		return nil
@@ -82,9 +82,8 @@ func checkSources(sources []string, dst string) error {
 	return nil
 }
 
-// localName turns a listed path into a name relative to the directory that
-// stands for prefix (which ends in "/"). It refuses whatever could lead
-// elsewhere: the server's word is not trusted for that.
+// localName turns a listed path into a name relative to the directory that stands for prefix (which ends in "/"). The
+// server is not trusted, so it refuses any path that could lead outside.
 func localName(prefix, remote string) (string, error) {
 	if err := model.CheckStoredPath(remote); err != nil {
 		return "", fmt.Errorf("the server lists a path that is none: %w", err)

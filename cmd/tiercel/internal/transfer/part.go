@@ -20,15 +20,15 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// resumeBytes is the size from which on an interrupted download is kept for
-// the next run, under a name that says which version of which file it is.
+// resumeBytes is the smallest file whose interrupted download is kept for the next run. The part's name identifies the
+// file and its version.
 const resumeBytes = 8 << 20
 
 // part is the temporary file of one download. Its content becomes that of the target only
 // when all of it is there and verified.
 type part struct {
 	target
-	root    *os.Root // that name is below; that of the target unless its directory takes no files
+	root    *os.Root // holds name; the target's root unless that is read-only
 	name    string
 	file    *os.File
 	keep    bool // worth keeping when interrupted
@@ -104,7 +104,7 @@ func newPart(t target, file api.File) (*part, error) {
 	var err error
 	p.file, err = p.root.OpenFile(p.name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, t.partMode())
 	if err != nil && t.old != nil {
-		// The file may be written and its directory may not: what comes waits elsewhere.
+		// The file is writable but its directory is not, so download to the temporary directory.
 		if elsewhere, failed := os.OpenRoot(os.TempDir()); failed == nil {
 			p.root, p.name = elsewhere, partName(".", random)
 			p.file, err = p.root.OpenFile(p.name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
@@ -116,8 +116,7 @@ func newPart(t target, file api.File) (*part, error) {
 	return p, nil
 }
 
-// partName is the name for a part in dir: eight bytes of id say of which file, four of
-// which version.
+// partName returns the name of a part in dir. Eight bytes of id identify the file, and four its version.
 func partName(dir string, id []byte) string {
 	return filepath.Join(dir, partPrefix(id)+hex.EncodeToString(id[8:12])+partSuffix)
 }
@@ -126,8 +125,8 @@ func partPrefix(id []byte) string { return ".tiercel-" + hex.EncodeToString(id[:
 
 const partSuffix = ".part"
 
-// reopenPart continues what an earlier run has left of the same version, or
-// begins it. Nil: another process is at it.
+// reopenPart opens the part that an earlier run left of the same version, or creates it. It returns nil if another
+// process is writing it.
 func reopenPart(t target, file api.File, dir string) (*part, error) {
 	ofFile, ofVersion := sha256.Sum256([]byte(file.Path)), sha256.Sum256(fmt.Appendf(nil, "%s\x00%d", file.ETag, file.SizeBytes))
 	id := append(ofFile[:8:8], ofVersion[:4]...)
@@ -149,8 +148,8 @@ func reopenPart(t target, file api.File, dir string) (*part, error) {
 	return p, nil
 }
 
-// removeOtherVersions removes what is left of versions that the file no longer has, unless
-// another process still writes it. What cannot be removed stays, as it would have.
+// removeOtherVersions removes the parts of other versions of a file, unless another process is writing them. It ignores
+// errors.
 func removeOtherVersions(root *os.Root, dir, prefix, except string) {
 	names, err := fs.Glob(root.FS(), path.Join(filepath.ToSlash(dir), prefix+"*"+partSuffix))
 	if err != nil {
@@ -188,7 +187,7 @@ func (p *part) lock() (bool, error) {
 	return err == nil && os.SameFile(held, named), err
 }
 
-// measure reads what is there: its length and checksum, on which the rest builds.
+// measure reads the existing part to get the length and checksum from which to resume.
 func (p *part) measure(file api.File) error {
 	buffer := make([]byte, 256<<10)
 	for {
@@ -202,8 +201,8 @@ func (p *part) measure(file api.File) error {
 			return err
 		}
 	}
-	// The whole but not its name: the run ended in between. Nothing is left to ask
-	// for, so begin anew; the same when it is no part of this file at all.
+	// A complete part was left by a run that ended before the rename, and a longer one is not of this file. There is no
+	// range to request, so start over.
 	if p.resume.Bytes >= file.SizeBytes {
 		p.resume = tiercel.Resume{}
 		return p.truncate()
@@ -224,8 +223,8 @@ func (p *part) Write(b []byte) (int, error) {
 	return n, p.broken
 }
 
-// Restart implements tiercel.Sink. What follows is another version than the
-// name of the part says, so it is not worth keeping.
+// Restart implements tiercel.Sink. The new content may not match the version in the part's name, so the part is no
+// longer kept.
 func (p *part) Restart() error {
 	p.keep = false
 	return p.truncate()
@@ -248,7 +247,7 @@ func (p *part) finish(fsync bool) error {
 	if err == nil && !p.replaces() {
 		return p.writeInto(fsync)
 	}
-	// The name first: closing gives up the lock.
+	// Rename first, because closing releases the lock.
 	if err == nil {
 		err = p.root.Rename(p.name, p.path)
 	}
@@ -270,8 +269,7 @@ func (p *part) replaces() bool {
 	return p.old == nil || p.root == p.below && sameOwner(p.file, p.old) && p.file.Chmod(p.old.Mode().Perm()) == nil
 }
 
-// writeInto copies the content into the file that is there already. What is there is gone
-// when that fails, so the part is kept then.
+// writeInto copies the content into the existing file. A failure destroys the old content, so the part is then kept.
 func (p *part) writeInto(fsync bool) error {
 	old, err := p.below.OpenFile(p.path, os.O_WRONLY, 0)
 	if err == nil {
@@ -314,8 +312,8 @@ func syncDir(root *os.Root, dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// abandon removes the part, or keeps it for the next run if it is sound so far, and
-// returns its name then. On a disk that is full it would only be in the way.
+// abandon keeps an intact part for the next run and returns its name. It removes other parts, for example after a write
+// to a full disk.
 func (p *part) abandon(code model.Code) (kept string, err error) {
 	sound := code != model.CodeCorrupt && code != model.CodeNotFound && p.broken == nil
 	if p.keep && sound && (p.written || p.resume.Bytes > 0) {

@@ -12,16 +12,15 @@ import (
 	tiercel "tiercel/clients/go"
 )
 
-// What is known of a pipe at a time. A server gives up on a body that stands still for
-// half a minute, or falls below about 1 KiB/s on average, but what feeds a pipe may pause
-// for as long as it likes (pg_dump, tar). So the end of what has come is held back, and
-// sent little by little during a pause: 4 MiB are enough for more than half an hour.
+// Buffering of a pipe. A busy server drops a body that stalls for half a minute or averages below about 1 KiB/s, but a
+// producer such as pg_dump or tar may pause for longer. So the newest bytes are held back, and sent slowly during a
+// pause: 4 MiB last for more than half an hour.
 const (
 	pipeWindow  = 16 << 20
 	pipeReserve = 4 << 20
-	pipeStep    = 8 << 20 // of what was sent, discarded at once
+	pipeStep    = 8 << 20 // sent bytes that are discarded at once
 	pipeQuiet   = 10 * time.Second
-	pipeRate    = 2 << 10 // bytes a second, on average, that a pause does not fall below
+	pipeRate    = 2 << 10 // lowest average rate during a pause, in bytes a second
 )
 
 // pipe is a source that can be read once, and may pause. Its beginning is kept until the
@@ -33,11 +32,11 @@ type pipe struct {
 	window  []byte
 	base    int64 // offset of the window in the stream
 	sent    int64 // offset up to which the newest attempt has read
-	err     error // of the source; io.EOF at its end, or why nobody waits for it
+	err     error // of the source or the context; io.EOF at the end
 	changed chan struct{}
 }
 
-// newPipe begins to read r, which it does until r or ctx ends, or nobody takes more.
+// newPipe starts to read r in the background, until r or ctx ends.
 func newPipe(ctx context.Context, r io.Reader) *pipe {
 	p := &pipe{quiet: pipeQuiet, changed: make(chan struct{})}
 	go p.fill(r)
@@ -45,7 +44,7 @@ func newPipe(ctx context.Context, r io.Reader) *pipe {
 	return p
 }
 
-// end ends the stream, unless it has ended: what comes after an interruption is not its end.
+// end ends the stream with err. The first error wins, so an EOF after an interruption does not count as success.
 func (p *pipe) end(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +63,7 @@ func (p *pipe) spent() bool {
 	return p.base > 0
 }
 
-// notify wakes who waits for a change. The lock is held.
+// notify wakes all waiters. The lock is held.
 func (p *pipe) notify() {
 	close(p.changed)
 	p.changed = make(chan struct{})
@@ -117,7 +116,7 @@ type pipeReader struct {
 	began time.Time
 }
 
-// Read returns what need not be held back, and after a while of silence a little of the rest.
+// Read returns the buffered bytes beyond the reserve. During a pause it releases a little of the reserve.
 func (r *pipeReader) Read(b []byte) (int, error) {
 	quiet := time.NewTimer(r.quiet)
 	defer quiet.Stop()
@@ -181,7 +180,7 @@ func openWhenReady(ctx context.Context, open func() (*os.File, error)) (*os.File
 	return f, err
 }
 
-// readHead reads up to limit bytes of what may be silent for long, and gives up with ctx.
+// readHead reads up to limit bytes from a reader that may block, and gives up with ctx.
 func readHead(ctx context.Context, r io.Reader, limit int64) ([]byte, error) {
 	return unlessEnded(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(r, limit)) })
 }

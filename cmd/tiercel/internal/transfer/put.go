@@ -15,8 +15,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// bufferedInput is how much of standard input is held so that an upload of it
-// can be tried again: all of it when it is no longer.
+// bufferedInput is how much of standard input is buffered. An upload up to this size can always be retried.
 const bufferedInput = 8 << 20
 
 // smallFile is the size up to which a file is read whole before it is sent, so that its
@@ -92,8 +91,7 @@ func (t *tally) into(ctx context.Context, c *tiercel.Client, dst, name string) (
 	return dst + "/" + name, nil
 }
 
-// file stores one file. One that changes while it is read fails: what is
-// stored then may never have existed.
+// file stores one file. It fails if the file changes while it is read, because the stored content could be a mix.
 func (p *putter) file(ctx context.Context, item local) {
 	if err := model.CheckPath(item.target); err != nil {
 		var e *model.Error
@@ -217,7 +215,7 @@ func (p *putter) stored(r api.Receipt) {
 // stdin is the name of standard input in messages.
 const stdin = "standard input"
 
-// stream stores what r delivers until its end. The length is unknown unless it is short.
+// stream stores all of r. The length is unknown unless it is short.
 func (p *putter) stream(ctx context.Context, name string, r io.Reader, dst string) {
 	err := p.clashes.check(ctx, dst)
 	if err != nil {

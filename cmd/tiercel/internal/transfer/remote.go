@@ -12,11 +12,11 @@ import (
 	"tiercel/cluster/model"
 )
 
-// RemoveOptions are the knobs of Remove.
+// RemoveOptions configures Remove.
 type RemoveOptions struct {
 	Jobs      int
 	Recursive bool // everything below each path too
-	Force     bool // what is not there is no failure
+	Force     bool // ignore missing paths
 	All       bool // allows removing "/", which is everything
 }
 
@@ -46,8 +46,7 @@ func Remove(ctx context.Context, c *tiercel.Client, paths []string, o RemoveOpti
 	return t.summary(ctx), nil
 }
 
-// removeOne removes the file p and, recursively, what is below it. It says
-// whether there was anything.
+// removeOne removes the file p and, with Recursive, all files below it. It reports whether any existed.
 func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions, t *tally) (bool, error) {
 	anything := false
 	if !strings.HasSuffix(p, "/") {
@@ -66,7 +65,7 @@ func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions
 		switch err := c.Delete(ctx, e.File.Path); {
 		case err == nil:
 			t.done(0)
-		case model.CodeOf(err) != model.CodeNotFound: // another was faster: it is gone
+		case model.CodeOf(err) != model.CodeNotFound: // another client has deleted it
 			t.fail(e.File.Path, err)
 		}
 	})
@@ -85,16 +84,16 @@ func noting(anything *bool, entries iter.Seq2[tiercel.Entry, error]) iter.Seq2[t
 	}
 }
 
-// noFile is that there is no file p; when a directory is meant that says so.
+// noFile returns not_found for p, with a hint if p is a directory.
 func noFile(ctx context.Context, c *tiercel.Client, verb, p string, recursive bool) error {
-	// An error of this question is none of what was asked: the answer is as good without.
+	// This lookup only improves the message, so its error is ignored.
 	if holds, err := c.Holds(ctx, p); err == nil && holds && !recursive {
 		return model.Errorf(model.CodeNotFound, verb+" "+p, "there is no such file, but there are files below it; -r takes them all")
 	}
 	return model.Errorf(model.CodeNotFound, verb+" "+p, "there is no such file")
 }
 
-// RelocateOptions are the knobs of Relocate.
+// RelocateOptions configures Relocate.
 type RelocateOptions struct {
 	Jobs      int
 	Recursive bool

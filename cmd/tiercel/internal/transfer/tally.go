@@ -18,14 +18,14 @@ const maxFailures = 1000
 
 const maxNotes = 20
 
-// Failure is one file that could not be dealt with, and why.
+// Failure is a file that failed, with the reason.
 type Failure struct {
 	Path  string     `json:"path"`
 	Code  model.Code `json:"code,omitempty"`
 	Error string     `json:"error"`
 }
 
-// Summary is what a transfer came to.
+// Summary is the result of a transfer.
 type Summary struct {
 	Files           int64        `json:"files"`
 	Bytes           int64        `json:"bytes"`
@@ -36,21 +36,21 @@ type Summary struct {
 	FailedFiles     int64        `json:"failed_files"`
 	Failed          []Failure    `json:"failed"`            // the first maxFailures
 	Stopped         string       `json:"stopped,omitempty"` // why not everything was tried
-	Notes           []string     `json:"notes,omitempty"`   // what a person might not expect, at most maxNotes
+	Notes           []string     `json:"notes,omitempty"`   // hints for the user, at most maxNotes
 	Receipt         *api.Receipt `json:"receipt,omitempty"` // of a single file that was put
 }
 
-// Progress hears of a transfer while it goes on, from several goroutines.
+// Progress receives the progress of a transfer, from several goroutines.
 type Progress interface {
-	// Found: so many more files and bytes are to be moved.
+	// Found adds files and bytes to the total.
 	Found(files, bytes int64)
-	// Moved: so many bytes have moved; negative when some have to move again.
+	// Moved reports transferred bytes. It is negative if bytes must be transferred again.
 	Moved(bytes int64)
-	// Done: one file is finished, well or not.
+	// Done reports that a file has succeeded or failed.
 	Done()
 }
 
-// Silent is a Progress that nobody watches.
+// Silent is a Progress that does nothing.
 type Silent struct{}
 
 // Found implements Progress.
@@ -72,7 +72,7 @@ type tally struct {
 	stopped error
 }
 
-// newTally returns a context that ends when going on would be pointless.
+// newTally returns a tally, and a context that it cancels if the server is unreachable.
 func newTally(ctx context.Context) (context.Context, *tally) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	return ctx, &tally{begun: time.Now(), run: ctx, stop: cancel, sum: Summary{Failed: []Failure{}}}
@@ -106,9 +106,8 @@ func (t *tally) note(format string, args ...any) {
 	}
 }
 
-// fail notes that name could not be dealt with. A server that cannot be
-// reached ends the whole: every other file would wait and fail the same way.
-// What is broken off by an end is counted, and its reason reported once.
+// fail records a failed file. An unreachable server stops the whole transfer. Files that fail after the stop are only
+// counted.
 func (t *tally) fail(name string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -125,7 +124,7 @@ func (t *tally) fail(name string, err error) {
 		var coded *model.Error
 		if errors.As(err, &coded) {
 			bare := *coded
-			bare.Op = "" // the name stands before it
+			bare.Op = "" // the name is printed separately
 			f.Code, f.Error = coded.Code, tiercel.Message(&bare)
 		}
 		t.sum.Failed = append(t.sum.Failed, f)
@@ -153,10 +152,9 @@ func (t *tally) summary(ctx context.Context) Summary {
 // OK reports whether everything was done.
 func (s Summary) OK() bool { return s.FailedFiles == 0 && s.Stopped == "" }
 
-// forEach hands items to jobs workers and returns when all are through, or the
-// source ended with an error, which it returns, or ctx was cancelled.
+// forEach processes items with jobs workers. It returns when all are done or ctx ends, or with the error of items.
 func forEach[T any](ctx context.Context, jobs int, items iter.Seq2[T, error], do func(T)) error {
-	// Enough ahead that the progress bar knows what is coming, and bounded.
+	// Read ahead, within a limit, so that the progress bar has a useful total.
 	queue := make(chan T, 64*jobs)
 	var workers sync.WaitGroup
 	for range jobs {

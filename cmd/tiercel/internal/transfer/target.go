@@ -9,8 +9,7 @@ import (
 	"syscall"
 )
 
-// target is the local file that a download becomes. One that exists stays the file it is,
-// as if it had been written into: with its mode and owner, its links, and its other names.
+// target is the local file of a download. An existing file keeps its mode, its owner, and its symbolic and hard links.
 type target struct {
 	below *os.Root
 	path  string      // relative to below; never a link
@@ -74,8 +73,7 @@ func follow(root *os.Root, name string) (string, error) {
 	return rel, nil
 }
 
-// partMode is the mode of the file in which the new content arrives: nobody may read it
-// who may not read the old.
+// partMode returns the mode of the part file. It is no more readable than the file that it replaces.
 func (t *target) partMode() fs.FileMode {
 	if t.old == nil {
 		return 0o666

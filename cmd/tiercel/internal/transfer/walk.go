@@ -27,8 +27,7 @@ type local struct {
 	stream   bool // a pipe or device: read to its end, once
 }
 
-// walker finds the regular files below sources. What cannot be read is noted
-// in the tally, and the walk goes on.
+// walker finds the regular files below sources. Read errors are recorded in the tally, and the walk goes on.
 type walker struct {
 	follow bool
 	tally  *tally
@@ -45,7 +44,7 @@ func (w *walker) all(sources []string, dst string) iter.Seq2[local, error] {
 	}
 }
 
-// source walks what was named on the command line: a symlink there is followed.
+// source walks one command-line argument, and follows it if it is a symbolic link.
 func (w *walker) source(source, target string, yield func(local, error) bool) bool {
 	info, err := os.Stat(source)
 	switch {
