@@ -15,8 +15,8 @@ type Gateway interface {
 	// touch req.Body after it has returned. An error of req.Body is a failure of
 	// the client: nothing is stored.
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
-	// PutBatch stores many files and calls answer for each, in their order. One that is refused does not fail the
-	// others. An error means that the batch has ended early; files that were answered are stored all the same.
+	// PutBatch stores many files and calls answer for each, in their order. A refused file does not fail the others. An
+	// error means that the batch has ended early; files that were answered are stored all the same.
 	PutBatch(ctx context.Context, req *model.BatchRequest, answer func(index int, path string, reply *messages.PutReply, err error)) error
 	// Stat returns a file's row as a quorum sees it, not_found when there is none.
 	// withVolumes adds the rows of the volumes that hold it, for the receipt.

@@ -37,7 +37,7 @@ func appendField[T string | []byte](dst []byte, field byte, value T) []byte {
 	return append(binary.AppendUvarint(append(dst, field), uint64(len(value))), value...)
 }
 
-// add appends a file. It keeps nothing of its content.
+// add appends a file. It copies the content.
 func (b *batch) add(f BatchFile) {
 	path, content := f.Path, f.Content
 	front := appendField(make([]byte, 0, 256), recordPath, path)

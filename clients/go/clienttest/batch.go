@@ -54,7 +54,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fa
 	_ = json.NewEncoder(w).Encode(answer)
 }
 
-// readRecord reads one tiercel.batch.v1.BatchRecord behind its length. It adds type and metadata to header.
+// readRecord reads one tiercel.batch.v1.BatchRecord with its length prefix. It adds type and metadata to header.
 func readRecord(in *bufio.Reader, header http.Header) (path string, content []byte, err error) {
 	size, err := binary.ReadUvarint(in)
 	if err != nil {

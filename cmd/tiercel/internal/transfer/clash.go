@@ -17,9 +17,8 @@ const maxKnownDirectories = 100_000
 // After listAfterChecks files of one directory it is listed once, unless it has more than maxListedEntries.
 const listAfterChecks, maxListedEntries = 64, 200_000
 
-// clashes finds paths that a transfer would make both a file and a directory. The
-// server allows that, as object stores do, but no local file system can hold the two,
-// and the file hides what is below it from whoever fetches it by that name.
+// clashes finds paths that a transfer would make both a file and a directory. The server allows that, as object stores
+// do, but no local file system can hold the two, and the file hides the directory from a download by that name.
 type clashes struct {
 	c     *tiercel.Client
 	mu    sync.Mutex
