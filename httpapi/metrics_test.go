@@ -29,7 +29,8 @@ type troubledMaster struct {
 
 func (m *troubledMaster) Status(context.Context) (*messages.ClusterStatusReply, error) {
 	return &messages.ClusterStatusReply{
-		State: "healthy", Unchecked: m.unchecked, Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true}},
+		State: "healthy", Unchecked: m.unchecked,
+		Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true}},
 		Workers: []*messages.WorkerRow{{State: messages.WorkerState_UNREACHABLE}}, WorkerNodes: []string{"a"},
 		Totals: []*messages.TenantRow{{Files: 2, UsedBytes: 3}},
 		Capacity: []*messages.CapacityReport{

@@ -42,7 +42,7 @@ func (s *Server) traced(route string, handler fasthttp.RequestHandler) fasthttp.
 	}
 }
 
-// requestSpan ends when fasthttp closes the values of a request. That is after the answer was sent, even a streamed one.
+// requestSpan ends when fasthttp closes the values of a request: after the answer was sent, even a streamed one.
 type requestSpan struct{ trace.Span }
 
 // Close implements io.Closer.

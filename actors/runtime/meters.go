@@ -12,7 +12,7 @@ type Meters struct {
 	// MasterTerm is the term in which this node is the master, or 0.
 	MasterTerm interface{ Store(uint64) }
 
-	MasterChanges, Retries, DamagedCopies interface{ Inc() }
+	MasterChanges, Retries, FailedScrubs interface{ Inc() }
 
 	HasMaster, QueuedWrites, QueuedBytes, QueuedReads, CommitIndex, AppliedIndex interface{ Set(float64) }
 
@@ -54,7 +54,7 @@ func NewMeters(reg prometheus.Registerer, masterTerm *atomic.Uint64) *Meters {
 			"Time to write and sync one batch of a volume."),
 		VolumeBatch:      histogram("tiercel_volume_batch_records", items, "Records in one batch of a primary."),
 		VolumeBatchBytes: histogram("tiercel_volume_batch_bytes", bytes, "Content in one batch of a primary."),
-		DamagedCopies:    counter("tiercel_volume_damaged_copies_total", "Copies that a scrub found damaged."),
+		FailedScrubs:     counter("tiercel_volume_failed_scrubs_total", "Checks of a whole copy that found damage."),
 	}
 }
 

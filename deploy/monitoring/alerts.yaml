@@ -150,7 +150,7 @@ groups:
       - alert: TiercelDamageFound
         expr: |
           increase(tiercel_volume_checksum_failures_total[1h]) > 0
-          or increase(tiercel_volume_damaged_copies_total[1h]) > 0
+          or increase(tiercel_volume_failed_scrubs_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} returned damaged data.

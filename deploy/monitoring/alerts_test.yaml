@@ -307,7 +307,7 @@ tests:
     interval: 1m
     input_series:
       - *up
-      - series: tiercel_volume_damaged_copies_total{job="tiercel",instance="a"}
+      - series: tiercel_volume_failed_scrubs_total{job="tiercel",instance="a"}
         values: 0x4 1x30
     promql_expr_test:
       - {expr: *firing, eval_time: 4m, exp_samples: []}

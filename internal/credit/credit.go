@@ -51,7 +51,8 @@ func New(bytes, leastShared int64) *Credit {
 	reserve := bytes / reserveShare
 	shared := max(bytes-2*reserve, leastShared)
 	return &Credit{limit: shared + 2*reserve, parts: [...]*semaphore.Weighted{
-		Whole: semaphore.NewWeighted(reserve), Small: semaphore.NewWeighted(reserve), Shared: semaphore.NewWeighted(shared),
+		Whole: semaphore.NewWeighted(reserve), Small: semaphore.NewWeighted(reserve),
+		Shared: semaphore.NewWeighted(shared),
 	}}
 }
 

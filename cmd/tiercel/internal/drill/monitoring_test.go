@@ -44,9 +44,11 @@ func startPrometheus(f *fortress) *scraper {
 		config = strings.Replace(config, fmt.Sprintf("10.0.0.%d:8880", i+1), n.HTTP, 1)
 	}
 	config = strings.NewReplacer("15s", "1s", "ca.crt", filepath.Join(f.certs, "ca.crt")).Replace(config)
-	rules := regexp.MustCompile(`(?m)^ +for: .*`).ReplaceAllString(repositoryFile(t, "deploy/monitoring/alerts.yaml"), "")
+	rules := regexp.MustCompile(`(?m)^ +for: .*`).
+		ReplaceAllString(repositoryFile(t, "deploy/monitoring/alerts.yaml"), "")
 	for name, text := range map[string]string{
-		"prometheus.yml": config + "global: {evaluation_interval: 500ms}\n", "alerts.yaml": rules, "tiercel.token": f.watcher,
+		"prometheus.yml": config + "global: {evaluation_interval: 500ms}\n",
+		"alerts.yaml":    rules, "tiercel.token": f.watcher,
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -115,9 +117,10 @@ func panelQueries(t *testing.T) (queries []string) {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
 	require.NoError(t, json.Unmarshal([]byte(repositoryFile(t, "deploy/monitoring/grafana.json")), &dashboard))
+	variables := strings.NewReplacer("$job", "tiercel", "$__rate_interval", "10m")
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			queries = append(queries, strings.NewReplacer("$job", "tiercel", "$__rate_interval", "10m").Replace(target.Expr))
+			queries = append(queries, variables.Replace(target.Expr))
 		}
 	}
 	require.NotEmpty(t, queries)
@@ -141,7 +144,8 @@ func alertQueries(f *fortress) (queries []string) {
 			queries = append(queries, rule.Expr)
 			require.True(t, strings.Contains(tests, `"`+rule.Alert+`"`), "no test fires %s", rule.Alert)
 			require.NotEmpty(t, rule.Annotations.Summary, rule.Alert)
-			commands := regexp.MustCompile(`'tiercel((?: [a-z][a-z-]*)+)`).FindAllStringSubmatch(rule.Annotations.Description, -1)
+			commands := regexp.MustCompile(`'tiercel((?: [a-z][a-z-]*)+)`).
+				FindAllStringSubmatch(rule.Annotations.Description, -1)
 			require.NotEmpty(t, commands, "%s does not say what to type", rule.Alert)
 			for _, command := range commands {
 				require.Contains(t, f.must(strings.Fields(command[1]+" --help")...), "tiercel"+command[1])
@@ -152,12 +156,13 @@ func alertQueries(f *fortress) (queries []string) {
 }
 
 func TestMonitoring_PanelsAndAlertsFollowAClusterThatIsHurt(t *testing.T) {
-	f := newFortress(t)
+	f := newFortress(t, "--master-heartbeat-interval", "400ms")
 	p := startPrometheus(f)
 	panels, alerts := panelQueries(t), alertQueries(f)
 	all := slices.Concat(panels, alerts)
 	require.NoError(t, f.Do(f.Nodes[0], "POST", "/quotas", nil, `{"tenant":"acme","limit_bytes":1000}`, nil))
-	require.NoError(t, f.Do(f.Nodes[0], "PUT", "/files/a", http.Header{"X-Tenant-Id": {"acme"}}, strings.Repeat("a", 950), nil))
+	require.NoError(t, f.Do(f.Nodes[0], "PUT", "/files/a", http.Header{"X-Tenant-Id": {"acme"}},
+		strings.Repeat("a", 950), nil))
 	require.Error(t, f.Do(f.Nodes[0], "GET", "/files/missing", nil, "", nil))
 	p.await("sum(up) == 3")
 	load := procs.StartLoad(f.Cluster, 1, 1)

@@ -53,7 +53,8 @@ var runtimeFamilies = []metrics.Family[*live.Stats]{
 		func(s *live.Stats) uint64 { return s.LinksLost }),
 	metrics.One("tiercel_peer_queued_bytes", "Control messages that wait to be sent.",
 		func(s *live.Stats) int64 { return s.QueuedBytes }),
-	metrics.Many("tiercel_peer_dropped_messages_total", "reason", "Messages lost: unreachable, overflow, stale, invalid.",
+	metrics.Many("tiercel_peer_dropped_messages_total", "reason",
+		"Messages lost: unreachable, overflow, stale, invalid.",
 		func(s *live.Stats, emit metrics.Emit) {
 			emit(float64(s.UnreachablePeers), "unreachable")
 			emit(float64(s.LinkOverflows), "overflow")

@@ -53,7 +53,9 @@ func (s *serving) serveS3() error {
 	if s.secrets.tokens != nil {
 		keys = s.secrets.tokens
 	}
-	handler, err := s3.New(s3.Config{Store: s.s3Store(), Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3})
+	handler, err := s3.New(s3.Config{
+		Store: s.s3Store(), Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
+	})
 	if err != nil {
 		return err
 	}
