@@ -63,7 +63,7 @@ ci: openapi golangci test python race-if-possible packages-test s3-clients
 	@echo "planted bugs: share $(PLANTED); make planted tries them all"
 	PLANTED_SHARE=$(PLANTED) go test -count=1 -timeout 40m ./internal/planted
 
-drills: drill-partitions drill-disks drill-upgrade
+drills: kubernetes drill-partitions drill-disks drill-upgrade
 	go test -count=1 -timeout 40m $(DRILLS)
 
 # The OpenAPI document against the rules of OpenAPI itself, its examples included. What
@@ -133,6 +133,20 @@ drill-disks:
 	else \
 		echo "disks: NOT RUN, they need root, unshare, loop devices and mkfs.ext4"; \
 	fi
+
+# The Helm chart, and a drill that runs its pods in network namespaces; the drill needs root and ip.
+.PHONY: kubernetes manifests
+kubernetes: build
+	go -C deploy/helm/test test -c -o $(CURDIR)/bin/chart.test
+	cd deploy/helm/test && $(CURDIR)/bin/chart.test -test.run TestChart
+	@if unshare -mn sh -c 'ip link add type bridge && ip link add type veth' >/dev/null 2>&1; then \
+		cd deploy/helm/test && unshare -mn $(CURDIR)/bin/chart.test -test.run TestDrill -test.timeout 15m -test.v; \
+	else \
+		echo "pods of the chart: NOT RUN, they need root, unshare and ip"; \
+	fi
+
+manifests:
+	go -C deploy/helm/test test -count=1 -run TestChart_ThePlainManifests -update
 
 # A cluster of the released program is upgraded node by node; its source is in the history.
 drill-upgrade:

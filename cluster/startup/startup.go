@@ -14,6 +14,7 @@ type Input struct {
 	Incarnation      uint64
 	Status           *messages.ClusterStatusReply // of the master, with all volumes
 	Voters, Learners []uint64                     // Raft ids, as the master has them
+	Joint            bool                         // a change of the voters is under way
 	LogBehind        uint64                       // entries that this node has yet to apply
 }
 
@@ -43,7 +44,8 @@ func Behind(in Input) Lag {
 	if (votes || learns) && in.LogBehind > 0 {
 		return Lag{fmt.Sprintf("the log of this node is %d entries behind", in.LogBehind), in.LogBehind + copies}
 	}
-	if learns && len(in.Voters) > 1 { // beside a single voter, a learner is the standby
+	standby := len(in.Voters) == 1 && len(in.Learners) == 1
+	if learns && !standby || votes && in.Joint {
 		return Lag{Reason: "this node is becoming a voter"}
 	}
 	for _, node := range in.Status.WorkerNodes {

@@ -25,6 +25,7 @@ func TestBehind_WaitsOnlyForWhatCanCatchUp(t *testing.T) {
 		"a voter lacks entries":  {func() { in.LogBehind = 7 }, "7 entries"},
 		"a node without a log":   {func() { in.LogBehind, own.RaftId = 7, 9 }, none},
 		"a learner":              {func() { own.RaftId, in.Learners = 9, []uint64{9} }, "becoming a voter"},
+		"half a voter":           {func() { in.Joint = true }, "becoming a voter"},
 		"a standby":              {func() { in.Voters, in.Learners = []uint64{2}, []uint64{1} }, none},
 		"in a lost voter's pod":  {func() { own.RaftId, own.Address = 9, other.Address }, "workers remove b"},
 		"a short copy":           {func() { replica.FencedEnd-- }, "1 copies"},

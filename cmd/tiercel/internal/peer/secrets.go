@@ -18,6 +18,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/tokens"
 )
 
 const maxFileBytes = 1 << 20
@@ -71,7 +72,7 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 		return nil, err
 	case !info.Mode().IsRegular() || info.Size() > maxFileBytes:
 		return nil, fmt.Errorf("it is not a regular file of at most %d bytes", maxFileBytes)
-	case info.Mode()&forbidden != 0:
+	case tokens.OthersAccess(info)&forbidden != 0:
 		return nil, fmt.Errorf("others on this machine have access to it (%#o); chmod 600 it", info.Mode().Perm())
 	}
 	return os.ReadFile(path)

@@ -65,7 +65,8 @@ func (s *serving) lag(ctx context.Context) startup.Lag {
 	c.target = cmp.Or(c.target, status.Applied)
 	return startup.Behind(startup.Input{
 		Node: string(id.NodeID), Incarnation: id.Incarnation, Status: status, Voters: conf.Voters,
-		Learners: conf.Learners, LogBehind: c.target - min(c.target, s.describeLog(ctx).GetApplied()),
+		Learners: conf.Learners, Joint: len(conf.VotersOutgoing) > 0,
+		LogBehind: c.target - min(c.target, s.describeLog(ctx).GetApplied()),
 	})
 }
 

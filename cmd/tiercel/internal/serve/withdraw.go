@@ -18,7 +18,10 @@ func (s *serving) withdraw() {
 	s.http.BeginShutdown()
 	delay := time.After(s.cfg.ShutdownDelay)
 	s.handOver()
-	<-delay
+	if s.cfg.ShutdownDelay > 0 {
+		<-delay
+		s.handOver() // the lead may have come to this node meanwhile
+	}
 }
 
 // handOver transfers the lead to the best candidate, if this node has it, and waits until that one leads.

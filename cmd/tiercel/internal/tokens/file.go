@@ -83,7 +83,7 @@ func Read(path string) (*access.Table, error) {
 // othersRead refuses a file with secret keys that others can read.
 func othersRead(path string) []error {
 	info, err := os.Stat(path)
-	if err == nil && info.Mode().Perm()&0o077 != 0 {
+	if err == nil && OthersAccess(info) != 0 {
 		err = fmt.Errorf("it holds secret keys, and others on this machine can read it (%#o); chmod 600 it", info.Mode().Perm())
 	}
 	if err != nil {

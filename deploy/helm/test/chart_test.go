@@ -1,0 +1,132 @@
+package test
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"helm.sh/helm/v4/pkg/chart/v2/lint"
+	"helm.sh/helm/v4/pkg/chart/v2/lint/support"
+	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	security "k8s.io/pod-security-admission/api"
+	"k8s.io/pod-security-admission/policy"
+)
+
+var update = flag.Bool("update", false, "rewrite the plain manifests")
+
+const everything = `
+image: {name: "registry.example/tiercel:v2", pullPolicy: Always, pullSecrets: [registry]}
+replicas: 100
+secrets: {links: links}
+topology: {onePodPerMachine: false, zoneAs: dc}
+service: {type: LoadBalancer, annotations: {a: b}}
+s3: {enabled: true, service: {type: NodePort, annotations: {a: b}}}
+serviceMonitor: {enabled: true, labels: {release: prometheus}}
+shutdownDelaySeconds: 600
+clusterDomain: k8s.example
+extraArgs: [--log-format=json]
+podAnnotations: {a: b}
+nodeSelector: {disk: fast}
+tolerations: [{key: storage, operator: Exists}]
+priorityClassName: high
+`
+
+func TestChart_HelmKubernetesAndTheServerAcceptIt(t *testing.T) {
+	s := makeSecrets(t)
+	for name, values := range map[string]string{
+		"defaults": "", "everything": everything, "one free node": `{replicas: 1, secrets: {license: ""}}`,
+		"init by hand": `{init: {enabled: false}, persistence: {size: 1.5Ti, storageClass: fast, diskType: nvme}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, m := range lint.RunAll(chartDir, valuesOf(values), "tiercel").Messages {
+				assert.Less(t, m.Severity, support.WarningSev, m.Error())
+			}
+			r, root := render(t, values), t.TempDir()
+			spec := &r.set.Spec.Template.Spec
+			assertRestricted(t, &r.set.Spec.Template)
+			if r.job != nil {
+				assertRestricted(t, &r.job.Spec.Template)
+			}
+			s.mount(t, spec, root)
+			args, env := s.commandLine(t, &spec.Containers[0], "tiercel-0", "")
+			for i := range args {
+				args[i] = strings.Replace(args[i], "=/", "="+root+"/", 1)
+			}
+			check := exec.Command(program, append(args, "--check")...)
+			check.Env = env
+			out, err := check.CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			assert.NotContains(t, r.text, "--insecure")
+		})
+	}
+}
+
+func assertRestricted(t *testing.T, pod *core.PodTemplateSpec) {
+	level := security.LevelVersion{Level: security.LevelRestricted, Version: security.LatestVersion()}
+	evaluator := must(policy.NewEvaluator(policy.DefaultChecks(), nil))
+	result := policy.AggregateCheckResults(evaluator.EvaluatePod(level, &pod.ObjectMeta, &pod.Spec))
+	assert.True(t, result.Allowed, result.ForbiddenDetail())
+}
+
+func TestChart_SelectorsAndPortsReachTheNodesAndNotTheJob(t *testing.T) {
+	r := render(t, everything)
+	selects := func(selector, of labels.Set) bool { return selector.AsSelector().Matches(of) }
+	selectors := []labels.Set{r.set.Spec.Selector.MatchLabels, r.budget.Spec.Selector.MatchLabels}
+	spec := &r.set.Spec.Template.Spec
+	require.Len(t, r.services, 3)
+	for name, service := range r.services {
+		selectors = append(selectors, service.Spec.Selector)
+		assert.Equal(t, name == r.set.Spec.ServiceName, selects(r.monitor.Spec.Selector.MatchLabels, service.Labels),
+			"each pod is scraped once")
+		for _, port := range service.Spec.Ports {
+			listens := fmt.Sprintf("=0.0.0.0:%d ", portOf(spec, port.TargetPort.StrVal))
+			assert.Contains(t, strings.Join(spec.Containers[0].Args, " "), listens)
+		}
+	}
+	for _, selector := range selectors {
+		assert.True(t, selects(selector, r.set.Spec.Template.Labels))
+		assert.False(t, selects(selector, r.job.Spec.Template.Labels))
+	}
+}
+
+func TestChart_AnUpgradeChangesNothingImmutable(t *testing.T) {
+	before, after := render(t, ""), render(t, everything)
+	assert.NotEqual(t, before.job.Name, after.job.Name)
+	after.set.Spec.Replicas, after.set.Spec.Template = before.set.Spec.Replicas, before.set.Spec.Template
+	assert.Equal(t, before.set.Spec, after.set.Spec)
+	assert.Equal(t, render(t, "replicas: 5").set.Spec.Template, render(t, "replicas: 6").set.Spec.Template)
+}
+
+func TestChart_APodMayWaitForInitOrCatchUpForAYear(t *testing.T) {
+	r := render(t, "")
+	probe := r.set.Spec.Template.Spec.Containers[0].StartupProbe
+	assert.Greater(t, int(probe.FailureThreshold)*int(probe.PeriodSeconds), 365*24*3600)
+	assert.NotContains(t, r.text, "helm.sh/hook")
+}
+
+func TestChart_RefusesBadValuesByName(t *testing.T) {
+	for values, want := range map[string]string{
+		`replica: 3`: "replica", `replicas: 0`: "replicas", `image: {name: ""}`: "image.name",
+		`secrets: {tls: ""}`: "tls", `secrets: {license: ""}`: "needs a licence", `persistence: {size: 100GB}`: "size",
+		`topology: {zoneAs: region}`: "zoneAs", `shutdownDelaySeconds: 601`: "shutdownDelaySeconds",
+	} {
+		_, err := template(values)
+		assert.ErrorContains(t, err, want, values)
+	}
+}
+
+func TestChart_ThePlainManifestsAreCurrent(t *testing.T) {
+	const file = "../../kubernetes/tiercel.yaml"
+	want := "# Generated from deploy/helm/tiercel by 'make manifests'. See docs/operations/kubernetes.md.\n" +
+		render(t, "").text
+	if *update {
+		require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
+	}
+	assert.Equal(t, want, string(must(os.ReadFile(file))), "run 'make manifests'")
+}

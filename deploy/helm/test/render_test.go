@@ -1,0 +1,195 @@
+package test
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"github.com/stretchr/testify/require"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	policy "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+const (
+	chartDir = "../tiercel"
+	program  = "../../../bin/tiercel"
+	guide    = "../../../docs/operations/kubernetes.md"
+)
+
+// release is a rendered chart.
+type release struct {
+	text     string
+	set      *apps.StatefulSet
+	job      *batch.Job
+	budget   *policy.PodDisruptionBudget
+	monitor  *monitoring.ServiceMonitor
+	services map[string]*core.Service
+}
+
+// must returns the value of a call that fails only if the machine or the test is broken.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func valuesOf(text string) map[string]any {
+	values := must(common.ReadValues([]byte(text)))
+	if values["image"] == nil {
+		values["image"] = map[string]any{"name": "registry.example/tiercel:v1"}
+	}
+	return values
+}
+
+func template(values string) (map[string]string, error) {
+	chart := must(loader.Load(chartDir))
+	options := common.ReleaseOptions{Name: "tiercel", Namespace: "tiercel", IsInstall: true}
+	all, err := util.ToRenderValues(chart, valuesOf(values), options, nil)
+	if err != nil {
+		return nil, err
+	}
+	return engine.Render(chart, all)
+}
+
+// render renders the chart, and decodes it strictly into the types of Kubernetes.
+func render(t *testing.T, values string) *release {
+	files, err := template(values)
+	require.NoError(t, err)
+	require.NoError(t, monitoring.AddToScheme(scheme.Scheme))
+	decoder := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
+	r := &release{services: map[string]*core.Service{}}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		text := strings.TrimSpace(files[name])
+		if path.Ext(name) != ".yaml" || text == "" {
+			continue
+		}
+		r.text += "---\n" + text + "\n"
+		object, _, err := decoder.Decode([]byte(text), nil, nil)
+		require.NoError(t, err, name)
+		switch o := object.(type) {
+		case *apps.StatefulSet:
+			r.set = o
+		case *batch.Job:
+			r.job = o
+		case *policy.PodDisruptionBudget:
+			r.budget = o
+		case *monitoring.ServiceMonitor:
+			r.monitor = o
+		case *core.Service:
+			r.services[o.Name] = o
+		}
+	}
+	return r
+}
+
+// secrets is a directory with a subdirectory for each secret.
+type secrets string
+
+const fakeKubectl = `kubectl() {
+	[ "$4" = secret ] || return 0
+	name=$6; shift 6; mkdir "$name"
+	for arg; do pair=${arg#--from-file=}; cp "${pair#*=}" "$name/${pair%%=*}"; done
+}
+`
+
+const optionalSecrets = `
+mkdir tiercel-metrics links
+tiercel key create --file tiercel-tokens/tokens.yaml --name s3 --role read-write --cluster
+token=$(tiercel token create --file tiercel-tokens/tokens.yaml --name metrics --role read-only --cluster)
+printf %s "$token" > tiercel-metrics/token
+echo "secrets: []" > links/link-secrets.yaml
+`
+
+// makeSecrets runs the commands of the guide.
+func makeSecrets(t *testing.T) secrets {
+	commands := regexp.MustCompile("(?s)```sh\n(.*?)```").FindSubmatch(must(os.ReadFile(guide)))[1]
+	sh := exec.Command("sh", "-ec", fakeKubectl+string(commands)+optionalSecrets)
+	sh.Dir = t.TempDir()
+	sh.Env = []string{"PATH=" + filepath.Dir(must(filepath.Abs(program))) + ":" + os.Getenv("PATH")}
+	out, err := sh.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return secrets(sh.Dir)
+}
+
+func (s secrets) read(name, key string) []byte {
+	return must(os.ReadFile(filepath.Join(string(s), name, key)))
+}
+
+// mount writes the secrets of a pod below root, for their owner only. It returns the mode that each file should have.
+func (s secrets) mount(t *testing.T, spec *core.PodSpec, root string) map[string]os.FileMode {
+	modes := map[string]os.FileMode{}
+	for _, m := range spec.Containers[0].VolumeMounts {
+		dir := filepath.Join(root, m.MountPath)
+		require.NoError(t, os.MkdirAll(dir, 0o755))
+		i := slices.IndexFunc(spec.Volumes, func(v core.Volume) bool { return v.Name == m.Name })
+		if i < 0 {
+			continue // a claim
+		}
+		source := spec.Volumes[i].Secret
+		items, mode := source.Items, core.SecretVolumeSourceDefaultMode
+		if source.DefaultMode != nil {
+			mode = *source.DefaultMode
+		}
+		if items == nil {
+			for _, key := range must(os.ReadDir(filepath.Join(string(s), source.SecretName))) {
+				items = append(items, core.KeyToPath{Key: key.Name(), Path: key.Name()})
+			}
+		}
+		for _, item := range items {
+			file := filepath.Join(dir, item.Path)
+			require.NoError(t, os.WriteFile(file, s.read(source.SecretName, item.Key), 0o600))
+			modes[file] = os.FileMode(mode)
+		}
+	}
+	return modes
+}
+
+// commandLine returns the arguments and the environment of a container, with $(NAME) expanded.
+func (s secrets) commandLine(t *testing.T, c *core.Container, pod, zone string) (args, env []string) {
+	fields := map[string]string{
+		"metadata.name": pod, "spec.nodeName": "machine-of-" + pod,
+		"metadata.labels['" + core.LabelTopologyZone + "']": zone,
+	}
+	var pairs []string
+	for _, e := range c.Env {
+		var value string
+		if ref := e.ValueFrom.SecretKeyRef; ref != nil {
+			value = string(s.read(ref.Name, ref.Key))
+		} else {
+			require.Contains(t, fields, e.ValueFrom.FieldRef.FieldPath)
+			value = fields[e.ValueFrom.FieldRef.FieldPath]
+		}
+		env, pairs = append(env, e.Name+"="+value), append(pairs, "$("+e.Name+")", value)
+	}
+	for _, arg := range c.Args {
+		args = append(args, strings.NewReplacer(pairs...).Replace(arg))
+	}
+	require.NotContains(t, strings.Join(args, " "), "$(")
+	return args, env
+}
+
+// portOf returns the number of a named port of a pod, or 0.
+func portOf(spec *core.PodSpec, name string) int32 {
+	for _, port := range spec.Containers[0].Ports {
+		if port.Name == name {
+			return port.ContainerPort
+		}
+	}
+	return 0
+}

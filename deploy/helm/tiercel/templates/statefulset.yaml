@@ -1,0 +1,127 @@
+{{- $several := gt (int .Values.replicas) 1 }}
+{{- if and $several (not .Values.secrets.license) }}
+{{- fail "more than one replica needs a licence; set secrets.license" }}
+{{- end -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "tiercel.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "tiercel.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ include "tiercel.name" . }}-nodes
+  replicas: {{ .Values.replicas }}
+  # No pod is ready before a majority runs.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "tiercel.nodeLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "tiercel.nodeLabels" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      {{- include "tiercel.pod" . | nindent 6 }}
+      # After --shutdown-delay a node needs up to 40 seconds.
+      terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds 55 }}
+      {{- if .Values.topology.onePodPerMachine }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "tiercel.nodeLabels" . | nindent 18 }}
+      {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "tiercel.nodeLabels" . | nindent 14 }}
+      containers:
+        - name: tiercel
+          {{- include "tiercel.container" . | nindent 10 }}
+          args:
+            - server
+            # A subdirectory, because some kinds of volumes have files of their own at the top.
+            - --data-dir=/var/lib/tiercel/data
+            - --disk-type={{ .Values.persistence.diskType }}
+            - --http=0.0.0.0:8880
+            - --s3={{ .Values.s3.enabled | ternary "0.0.0.0:8890" "off" }}
+            - --rpc=0.0.0.0:8892
+            - --advertise=$(POD).{{ include "tiercel.domain" . }}:8892
+            {{- if $several }}
+            - --join={{ include "tiercel.join" . }}
+            {{- end }}
+            - --host={{ .Values.topology.onePodPerMachine | ternary "$(MACHINE)" "$(POD)" }}
+            - --{{ .Values.topology.zoneAs }}=$(ZONE)
+            - --shutdown-delay={{ .Values.shutdownDelaySeconds }}s
+            - --tls-ca=/etc/tiercel/tls/ca.crt
+            - --tls-cert=/etc/tiercel/tls/tls.crt
+            - --tls-key=/etc/tiercel/tls/tls.key
+            - --auth-tokens=/etc/tiercel/tokens/tokens.yaml
+            {{- if .Values.secrets.license }}
+            - --license=/etc/tiercel/license/license.txt
+            {{- end }}
+            {{- if .Values.secrets.links }}
+            - --link-secrets=/etc/tiercel/links/link-secrets.yaml
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+          ports:
+            - {name: https, containerPort: 8880}
+            - {name: rpc, containerPort: 8892}
+            {{- if .Values.s3.enabled }}
+            - {name: s3, containerPort: 8890}
+            {{- end }}
+          # A rolling update waits for this probe. It never ends a pod: a restart would not shorten the wait.
+          startupProbe:
+            httpGet: {path: /startedz, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 10
+            failureThreshold: 100000000
+          readinessProbe:
+            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 3
+          livenessProbe:
+            httpGet: {path: /healthz, port: https, scheme: HTTPS}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 12
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/tiercel}
+            {{- range $volume, $secret := .Values.secrets }}
+            {{- if $secret }}
+            - {name: {{ $volume }}, mountPath: /etc/tiercel/{{ $volume }}, readOnly: true}
+            {{- end }}
+            {{- end }}
+      volumes:
+        {{- range $volume, $secret := .Values.secrets }}
+        {{- if $secret }}
+        - name: {{ $volume }}
+          secret: {secretName: {{ quote $secret }}, defaultMode: 288} # 0440
+        {{- end }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}

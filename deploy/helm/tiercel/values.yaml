@@ -1,0 +1,90 @@
+# docs/operations/kubernetes.md shows how to make the image and the secrets.
+
+image:
+  # Required: the REGISTRY/NAME:TAG that you gave to 'make image-push'.
+  name: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# One pod needs no licence. Three or more replace a dead master by themselves.
+replicas: 3
+
+# Names of secrets that you create. Pods see changed certificates and tokens without a restart.
+secrets:
+  # Keys ca.crt, tls.crt and tls.key.
+  tls: tiercel-tls
+  # Key tokens.yaml.
+  tokens: tiercel-tokens
+  # Key license.txt. With one replica the secret may be missing; set this to "" then.
+  license: tiercel-license
+  # Key link-secrets.yaml, for links to other clusters; "": none.
+  links: ""
+
+# A job that runs 'tiercel init'. It changes nothing once the cluster exists.
+init:
+  enabled: true
+  # Key token: an admin token of the cluster.
+  tokenSecret: tiercel-admin
+
+persistence:
+  # Kubernetes refuses a later change of size or class; see "Grow the disks" in the guide.
+  size: 100Gi
+  # "": the default class.
+  storageClass: ""
+  # auto, nvme, ssd or hdd. Network disks often report a wrong type.
+  diskType: auto
+
+topology:
+  # Tiercel never puts two copies on one machine. false is for trials on one machine: each pod then counts as a machine.
+  onePodPerMachine: true
+  # What a zone is to Tiercel: rack, or dc (needs the licence level enterprise).
+  zoneAs: rack
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+s3:
+  enabled: false
+  service:
+    type: ClusterIP
+    annotations: {}
+
+# For the Prometheus operator.
+serviceMonitor:
+  enabled: false
+  # Key token: a read-only token of the cluster.
+  tokenSecret: tiercel-metrics
+  interval: 30s
+  labels: {}
+
+# How long a pod serves on after SIGTERM, until services and load balancers have dropped it.
+shutdownDelaySeconds: 5
+
+clusterDomain: cluster.local
+
+# More flags of 'tiercel server', such as --log-format=json.
+extraArgs: []
+
+# A node sizes its buffers by the memory limit.
+resources:
+  requests:
+    cpu: 500m
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# runAsGroup and fsGroup must be the same: a node refuses secret keys that another group can read.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
