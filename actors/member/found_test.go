@@ -1,0 +1,50 @@
+package member
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/runtime"
+	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/datadir"
+)
+
+func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
+	world := sim.NewWorld(1, sim.Options{})
+	rt := world.Client("a").Runtime()
+	founded := 0
+	m := New(Config{
+		Path: "member", NodePath: "node", Join: []string{"a", "b"}, Worker: &messages.WorkerRow{},
+		HeartbeatInterval: time.Hour, MasterInterval: time.Hour,
+		Identity: func() datadir.NodeFile { return datadir.NodeFile{Joined: true} },
+		Found: func(model.ClusterID) error {
+			founded++
+			return nil
+		},
+	})
+	pid, err := rt.SpawnRoot("member", func() runtime.Actor { return m })
+	require.NoError(t, err)
+	choose := func(name, founder string) {
+		_, err := rt.SpawnRoot(name, func() runtime.Actor {
+			return scripted(func(ctx *runtime.Context, msg any) {
+				if _, reply := msg.(*messages.AskFoundingReply); !reply {
+					ctx.Request(pid, &messages.AskFounding{Founder: founder})
+				}
+			})
+		})
+		require.NoError(t, err)
+	}
+	choose("question", "")
+	choose("late", "the node that had this address")
+	world.Run(time.Minute)
+	require.Zero(t, founded, "it was not chosen")
+	choose("first", "a")
+	choose("second", "a")
+	world.Run(time.Second)
+	require.Equal(t, 1, founded)
+	require.Equal(t, serving, m.phase)
+}
