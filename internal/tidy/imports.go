@@ -73,6 +73,7 @@ var layers = []layer{
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
 	{dir: "deploy/packages", outside: anyModule},
+	{dir: "deploy/helm/test", outside: anyModule},
 	{dir: "bench/master", may: allActors, outside: anyModule}, // it runs the master's actors in simulation
 	{dir: "bench", may: []string{"bench", "internal/version", "internal/latency", "internal/procs"}, outside: anyModule, never: frameless},
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"}, outside: anyModule},
