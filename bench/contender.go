@@ -138,6 +138,9 @@ func (c *contender) prepare(warmUp time.Duration) error {
 	}
 	c.op = c.work.operation(c.set, stored)
 	m, err := c.loop(c.op, loop{duration: warmUp, first: 1 << 32}).run()
+	if err == nil && m.Operations == 0 { // a busy machine can spend the whole warm-up before the first request
+		m, err = c.loop(c.op, loop{count: 1, first: 1 << 32}).run()
+	}
 	if err == nil && m.Operations == 0 {
 		err = fmt.Errorf("no request succeeded: %s", m.failureList())
 	}
