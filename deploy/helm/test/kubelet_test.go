@@ -63,6 +63,10 @@ func newCluster(t *testing.T, values string) *cluster {
 
 func (c *cluster) podName(i int) string { return fmt.Sprintf("%s-%d", c.set.Name, i) }
 
+func (c *cluster) dnsName(i int) string {
+	return fmt.Sprintf("%s.%s.%s.svc.cluster.local.", c.podName(i), c.set.Spec.ServiceName, c.set.Namespace)
+}
+
 // volume returns where the claim of a pod is mounted.
 func (c *cluster) volume(i int) string {
 	return filepath.Join(c.dir, c.podName(i), c.set.Spec.Template.Spec.Containers[0].VolumeMounts[0].MountPath)
@@ -165,7 +169,7 @@ func (c *cluster) awaitProbe(p *pod, probe *core.Probe, want string) {
 
 func (c *cluster) container() *core.Container { return &c.set.Spec.Template.Spec.Containers[0] }
 
-// start starts pods of the stateful set. DNS is late: a name keeps its old address until the new process answers.
+// start starts pods of the stateful set. DNS is late: a name gets its new address only when the process answers.
 func (c *cluster) start(ordinals ...int) {
 	require.Equal(c.t, apps.ParallelPodManagement, c.set.Spec.PodManagementPolicy, "one pod alone is never ready")
 	headless := c.services[c.set.Spec.ServiceName]
@@ -176,7 +180,7 @@ func (c *cluster) start(ordinals ...int) {
 	for _, i := range ordinals {
 		p := c.pods[i]
 		c.awaitProbe(p, c.container().LivenessProbe, "200 OK")
-		c.network.names.Store(fmt.Sprintf("%s.%s.%s.svc.cluster.local.", p.name, headless.Name, c.set.Namespace), p.ip)
+		c.network.names.Store(c.dnsName(i), p.ip)
 	}
 }
 
@@ -189,10 +193,14 @@ func (c *cluster) awaitReady(ordinals ...int) {
 	}
 }
 
-// terminate deletes a pod. Clients keep the connections that they have to it.
+// terminate deletes a pod. Clients keep the connections that they have to it. The name of pod 1 keeps its old
+// address, as in a DNS cache; the other names vanish.
 func (c *cluster) terminate(i int) {
 	c.service.remove(c.pods[i].address("https"))
 	require.NoError(c.t, c.pods[i].cmd.Process.Signal(syscall.SIGTERM))
+	if i != 1 {
+		c.network.names.Delete(c.dnsName(i))
+	}
 	c.succeeds(c.pods[i])
 }
 
