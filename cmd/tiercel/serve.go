@@ -52,7 +52,7 @@ settings are wrong.`,
 				return err
 			}
 			cfg, err := config.Load(c.Flags(), a.environ)
-			err = errors.Join(err, checkFiles(cfg))
+			err = errors.Join(err, serve.CheckFiles(cfg))
 			switch {
 			case err != nil:
 				return &usageError{err: err}
@@ -85,7 +85,7 @@ func (a *app) serve(ctx context.Context, cfg ServerConfig) error {
 		}
 		defer stop()
 	}
-	err := runServer(ctx, cfg, a.stdout, a.stderr)
+	err := serve.Run(ctx, cfg, log, a.stdout)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
 	}
