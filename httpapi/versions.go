@@ -1,10 +1,8 @@
 package httpapi
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"math"
 	"strconv"
 	"time"
@@ -76,38 +74,44 @@ func (c *call) rollBack() (err error) {
 		return err
 	}
 	text, err := c.readJSON()
-	if err == nil {
-		_, err = decoderOf(text)
-	}
 	if err != nil {
 		return err
 	}
-	var asked struct {
-		Steps []struct {
-			Path    string
-			Version *int64 // a missing one must not delete the file
-		}
-	}
-	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.DisallowUnknownFields()
-	malformed := badJSON(`the body must be {"steps":[{"path":PATH,"version":NUMBER},…]}; the version 0 deletes the file`)
-	if !json.Valid(text) || dec.Decode(&asked) != nil || len(asked.Steps) == 0 {
-		return malformed
-	}
-	for _, step := range asked.Steps {
-		if step.Version == nil || *step.Version < 0 {
-			return malformed
-		}
-		if err := checkWritable(step.Path); err != nil {
-			return err
-		}
-		change.Steps = append(change.Steps, &messages.ChangeVersion_Step{Path: step.Path, VersionId: uint64(*step.Version)})
+	if change.Steps, err = decodeSteps(text); err != nil {
+		return err
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
 	_, err = c.s.gw.ChangeVersion(ctx, change)
 	c.ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
 	return err
+}
+
+// decodeSteps reads the body of a rollback. A step without a version is refused: as 0 it would delete the file.
+func decodeSteps(text []byte) ([]*messages.ChangeVersion_Step, error) {
+	body, err := decodeTree(text)
+	if err != nil {
+		return nil, err
+	}
+	const form = `the body must be {"steps":[{"path":PATH,"version":NUMBER},…]}; the version 0 deletes the file`
+	items, _ := body["steps"].([]any)
+	if len(body) != 1 || len(items) == 0 {
+		return nil, badJSON(form)
+	}
+	steps := make([]*messages.ChangeVersion_Step, len(items))
+	for i, item := range items {
+		step, _ := item.(tree)
+		path, hasPath := step["path"].(string)
+		version, err := object(step).count("version")
+		if err != nil || !hasPath || step["version"] == nil || len(step) != 2 {
+			return nil, badJSON(form)
+		}
+		if err := checkWritable(path); err != nil {
+			return nil, err
+		}
+		steps[i] = &messages.ChangeVersion_Step{Path: path, VersionId: version}
+	}
+	return steps, nil
 }
 
 // listVersions answers GET /versions: all versions, or with ?at= those that were current at one moment.

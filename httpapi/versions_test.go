@@ -41,7 +41,13 @@ func TestVersions_ABadRequestNeverMeansTheCurrentFile(t *testing.T) {
 	for _, query := range []string{"at=", "at=yesterday", "cursor=" + encodeCursor("default", "", "versions", "short")} {
 		wantError(t, w.do("GET", storageURL+"/versions?"+query, nil), 400, "invalid_argument")
 	}
-	wantError(t, w.do("POST", storageURL+"/rollback", strings.NewReader(`{"steps":[{"path":"/a"}]}`)), 400, "invalid_argument")
+	for _, step := range []string{
+		`1`, `{"path":"/a"}`, `{"path":"/a","version":null}`, `{"path":"/a","version":-1}`,
+		`{"path":"/a","version":1,"version":0}`, `{"path":"/a","version":1,"Version":0}`,
+	} {
+		body := strings.NewReader(`{"steps":[` + step + `]}`)
+		wantError(t, w.do("POST", storageURL+"/rollback", body), 400, "invalid_argument")
+	}
 	wantError(t, w.do("PUT", storageURL+"/versioning", strings.NewReader(`{"prefix":"/"}`)), 400, "invalid_argument")
 	assert.Equal(t, "x", string(w.get("/a").body))
 }
