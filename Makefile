@@ -56,7 +56,7 @@ planted:
 
 # What is quick comes first. Drills are real processes and run one at a time. They wait much, so the fresh seeds run
 # beside them, at the lowest priority.
-ci: openapi golangci test python race-if-possible packages-test s3-clients
+ci: openapi golangci test python dashboard-test race-if-possible packages-test s3-clients
 	@nice -n 19 $(MAKE) --no-print-directory sim-fresh >bin/sim-fresh.log 2>&1 & seeds=$$!; \
 		$(MAKE) --no-print-directory drills; drills=$$?; \
 		wait $$seeds; seeds=$$?; cat bin/sim-fresh.log; [ $$drills = 0 ] && [ $$seeds = 0 ]
@@ -166,6 +166,31 @@ monitoring:
 	else \
 		echo "monitoring: NOT RUN, it needs prometheus and promtool"; \
 	fi
+
+# The dashboard. Its bundle is committed, so only these targets need Node.js. CHROMIUM names another browser program.
+DASHBOARD := httpapi/dashboard
+DASHBOARD_TOOLS := bin/esbuild $(DASHBOARD)/node_modules/.package-lock.json
+.PHONY: dashboard dashboard-test
+
+dashboard: $(DASHBOARD_TOOLS)
+	cd $(DASHBOARD) && npm run -s format && npm run -s types && ./bundle dist
+
+dashboard-test:
+	@if ! command -v npm >/dev/null 2>&1 || ! node -e 'process.exit(+(parseInt(process.versions.node) < 20))'; then \
+		echo "dashboard: NOT RUN, it needs Node.js 20 and npm"; exit; \
+	fi; \
+	set -e; $(MAKE) --no-print-directory build $(DASHBOARD_TOOLS); cd $(DASHBOARD); \
+	npm run -s format-check; npm run -s types; ./bundle generated/dist; \
+	diff -rq dist generated/dist || { echo "the committed bundle is out of date; run: make dashboard"; exit 1; }; \
+	if command -v "$${CHROMIUM:-chromium}" >/dev/null 2>&1; then npm test -s; else \
+		echo "dashboard in a browser: NOT RUN, it needs chromium"; \
+	fi
+
+bin/esbuild: .ci/esbuild/go.mod
+	go -C .ci/esbuild build -o ../../bin/esbuild github.com/evanw/esbuild/cmd/esbuild
+
+$(DASHBOARD)/node_modules/.package-lock.json: $(DASHBOARD)/package-lock.json
+	cd $(DASHBOARD) && npm ci --loglevel=error --no-audit --no-fund --ignore-scripts
 
 # The Python client against real nodes. PYTHON names the interpreter: the first one that has numpy, fsspec and pandas.
 PYTHON_EXTRAS := -c 'import numpy, fsspec, pandas' 2>/dev/null

@@ -21,6 +21,7 @@ type need struct {
 	cluster bool       // needs a token bound to the cluster
 	tenant  bool       // concerns one tenant's files; other routes ignore X-Tenant-ID
 	audited bool       // a management action: it goes into the audit log, refused ones too
+	form    bool       // token and tenant may come as an HTML form
 }
 
 var (
@@ -29,6 +30,7 @@ var (
 	// Routes for one tenant. The token decides which tenants a request may name.
 	needRead  = need{role: model.RoleReadOnly, tenant: true}
 	needWrite = need{role: model.RoleReadWrite, tenant: true}
+	needForm  = need{role: model.RoleReadOnly, tenant: true, form: true}
 	// Of the cluster.
 	needWatch  = need{role: model.RoleReadOnly, cluster: true}
 	needManage = need{role: model.RoleAdmin, cluster: true, audited: true}
@@ -39,6 +41,14 @@ var (
 // authorize identifies the caller, refuses a request that the caller's role does not allow, and sets the tenant. From
 // here on X-Tenant-ID is a tenant that the token allows, so no handler can use another one by mistake.
 func (c *call) authorize() error {
+	if err := c.s.checkOrigin(c.ctx, ownPage); err != nil {
+		return c.refuse(err, "permission_denied")
+	}
+	if c.route.needs.form {
+		if err := c.readForm(); err != nil {
+			return err
+		}
+	}
 	c.who = &model.Anybody
 	if tokens := c.s.cfg.Tokens; tokens != nil {
 		if c.route.needs.open {

@@ -52,7 +52,8 @@ var allowed = map[string]string{
 
 	"GET /api/v1/storage/files": "rwaRWA", "GET /api/v1/storage/files/{path}": "rwaRWA", "HEAD /api/v1/storage/files/{path}": "rwaRWA",
 	"PUT /api/v1/storage/files/{path}": "waWA", "DELETE /api/v1/storage/files/{path}": "waWA",
-	"GET /api/v1/storage/versions": "rwaRWA", "POST /api/v1/storage/rollback": "waWA",
+	"POST /api/v1/storage/download": "rwaRWA",
+	"GET /api/v1/storage/versions":  "rwaRWA", "POST /api/v1/storage/rollback": "waWA",
 	"GET /api/v1/storage/versioning": "rwaRWA", "PUT /api/v1/storage/versioning": "waWA",
 	"POST /api/v1/storage/move": "waWA", "POST /api/v1/storage/copy": "waWA", "POST /api/v1/storage/retier": "waWA",
 	"POST /api/v1/storage/uploads": "waWA", "GET /api/v1/storage/uploads": "rwaRWA",

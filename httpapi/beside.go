@@ -92,6 +92,12 @@ func (s *Server) beside(metrics *besideMetrics, handler fasthttp.RequestHandler,
 			ctx.SetConnectionClose()
 			return
 		}
+		if err := s.checkOrigin(ctx, localPage); err != nil {
+			s.CountRefusal(model.CodePermissionDenied)
+			refusal(&ctx.Response, err)
+			ctx.SetConnectionClose()
+			return
+		}
 		handler(ctx)
 	}
 }

@@ -175,18 +175,6 @@ func TestProbes_SayUpAndReady(t *testing.T) {
 	assert.NotEmpty(t, r.header.Get("Retry-After"))
 }
 
-func TestDashboard_LoadsNothingFromElsewhere(t *testing.T) {
-	w := inMemory(t, Config{})
-	r := w.do("GET", "http://tiercel/", nil)
-	assert.Equal(t, 200, r.status)
-	assert.Equal(t, "text/html; charset=utf-8", r.header.Get("Content-Type"))
-	assert.Contains(t, r.header.Get("Content-Security-Policy"), "default-src 'none'")
-	assert.Contains(t, string(r.body), basePath+"/cluster/status")
-	for _, elsewhere := range []string{"http://", "https://", "//cdn", "<img", "<link", "innerHTML"} {
-		assert.NotContains(t, string(r.body), elsewhere)
-	}
-}
-
 func TestMetrics_CountRequestsByRouteAndNeverByPath(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	others := prometheus.NewCounter(prometheus.CounterOpts{Name: "tiercel_other_things_total", Help: "Of another package."})

@@ -25,6 +25,11 @@ func (c *call) getFile() error {
 	if err != nil {
 		return err
 	}
+	return c.sendFile(tenant, path)
+}
+
+// sendFile answers with a file as the headers and the query ask.
+func (c *call) sendFile(tenant, path string) error {
 	cond, err := parseReadConditions(&c.h)
 	if err != nil {
 		return err

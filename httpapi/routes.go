@@ -43,6 +43,7 @@ func storageRoutes() []declaration {
 		{"HEAD", "/files/{path:*}", needRead, (*call).getFile, nil},
 		{"DELETE", "/files/{path:*}", needWrite, (*call).deleteFile, nil},
 		{"POST", "/move", needWrite, (*call).moveFile, json},
+		{"POST", "/download", needForm, (*call).download, nil}, // POST for its form; it changes nothing
 		{"POST", "/copy", needWrite, (*call).copyFile, json},
 		{"POST", "/retier", needWrite, (*call).retierFiles, json},
 		{"GET", "/versions", needRead, (*call).listVersions, nil},

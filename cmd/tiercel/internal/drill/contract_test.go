@@ -53,6 +53,7 @@ var prepare = map[string]func(*contract) []string{
 	},
 	"showUpload": (*contract).upload, "putPart": (*contract).upload, "abortUpload": (*contract).upload,
 	"completeUpload": (*contract).upload, "listUploads": (*contract).upload, "statBatch": (*contract).file,
+	"downloadFile": (*contract).file,
 	"listVersions": (*contract).oldVersion, "rollBack": (*contract).oldVersion,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,

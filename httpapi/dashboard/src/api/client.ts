@@ -1,0 +1,76 @@
+import { signOut, token } from "./session";
+import { base, type Answer, type Method, type Request, type Route, type Schema } from "./types";
+
+// A node answers a change within a minute. A read that takes this long is repeated by the next poll.
+const timeoutMs = { read: 20_000, change: 130_000 };
+
+export class ApiError extends Error {
+  constructor(
+    readonly code: Schema<"ErrorCode"> | "no_answer",
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+export const hasCode = (error: unknown, code: ApiError["code"]) => error instanceof ApiError && error.code === code;
+
+/** Reads the body of a failed request, which may come from a proxy. */
+export function errorOf(body: string): ApiError {
+  try {
+    const { error } = JSON.parse(body) as Schema<"Error">;
+    return new ApiError(error.code, error.message);
+  } catch {
+    return new ApiError("no_answer", "The node does not answer.");
+  }
+}
+
+export function queryText(query: object = {}): string {
+  const pairs = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
+  return pairs.length ? `?${new URLSearchParams(pairs)}` : "";
+}
+
+/** A browser resolves "." and ".." before it sends a URL, which would then name another file or route. */
+export function checkSegments(path: string) {
+  if (/(^|\/)\.\.?(\/|$)/.test(path)) throw new ApiError("invalid_argument", 'A path must not contain "." or "..".');
+}
+
+export function urlOf(route: Route, id: string | number = "", query?: object): string {
+  checkSegments(String(id));
+  const encoded = route.endsWith("{path}")
+    ? String(id).split("/").slice(1).map(encodeURIComponent).join("/")
+    : encodeURIComponent(id);
+  return base + route.replace(/{\w+}/, () => encoded) + queryText(query);
+}
+
+export function credentials(tenant?: string): Record<string, string> {
+  return { ...(token.peek() && { Authorization: `Bearer ${token.peek()}` }), ...(tenant && { "X-Tenant-ID": tenant }) };
+}
+
+/** Calls an operation of the API and returns its answer. It throws an ApiError. */
+export async function call<M extends Method, R extends Route>(method: M, route: R, request: Request<M, R> = {}) {
+  const { id, query, body, headers, tenant } = request;
+  const plain = typeof body === "string";
+  return fetchJson<Answer<M, R>>(urlOf(route, id, query ?? {}), {
+    method,
+    headers: { ...credentials(tenant), "Content-Type": plain ? "text/plain" : "application/json", ...headers },
+    body: plain ? body : JSON.stringify(body),
+  });
+}
+
+export async function fetchJson<T>(url: string, init: RequestInit = { method: "get", headers: credentials() }) {
+  const reads = init.method === "get";
+  const sentToken = token.peek();
+  let response: Response, text: string;
+  try {
+    const signal = AbortSignal.timeout(reads ? timeoutMs.read : timeoutMs.change);
+    response = await fetch(url, { ...init, cache: "no-store", signal });
+    text = await response.text();
+  } catch {
+    throw new ApiError("no_answer", `The node does not answer.${reads ? "" : " The change may have been made."}`);
+  }
+  if (response.ok) return (text ? JSON.parse(text) : undefined) as T;
+  const error = errorOf(text);
+  if (error.code === "unauthenticated" && sentToken === token.peek()) signOut(sentToken && error.message);
+  throw error;
+}

@@ -1,0 +1,126 @@
+import "uplot/dist/uPlot.min.css";
+import "./style/base.css";
+import "./style/layout.css";
+import "./style/parts.css";
+import { render, type FunctionComponent } from "preact";
+import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { useGet } from "./api/poll";
+import { identity, may, signOut } from "./api/session";
+import { Files } from "./files/browse";
+import { messageOf, until } from "./format";
+import { Jobs } from "./pages/jobs";
+import { Licence } from "./pages/licence";
+import { Links } from "./pages/links";
+import { Overview } from "./pages/overview";
+import { Placement } from "./pages/placement";
+import { Settings } from "./pages/settings";
+import { SignIn, signIn } from "./pages/signin";
+import { Tenants } from "./pages/tenants";
+import { Tiers } from "./pages/tiers";
+import { Timeline } from "./pages/timeline";
+import { Workers } from "./pages/workers";
+import { href, route } from "./route";
+import { dark, toggleTheme } from "./theme";
+import { ask, Badge, Empty, Icon, Notice, Overlays, Page, useWorkerNames, type IconName } from "./ui";
+
+const pages: { name: IconName; title: string; View: FunctionComponent; forTenants?: true }[] = [
+  { name: "overview", title: "Overview", View: Overview },
+  { name: "workers", title: "Workers", View: Workers },
+  { name: "timeline", title: "Timeline", View: Timeline },
+  { name: "jobs", title: "Jobs", View: Jobs },
+  { name: "files", title: "Files", View: Files, forTenants: true },
+  { name: "placement", title: "Why is it here", View: Placement, forTenants: true },
+  { name: "tenants", title: "Tenants", View: Tenants, forTenants: true },
+  { name: "tiers", title: "Tiers", View: Tiers, forTenants: true },
+  { name: "links", title: "Links", View: Links },
+  { name: "settings", title: "Settings", View: Settings },
+  { name: "licence", title: "Licence", View: Licence },
+];
+
+function Shell() {
+  const main = useRef<HTMLElement>(null);
+  useWorkerNames();
+  const allowed = pages.filter((page) => page.forTenants || may.watch);
+  const current = allowed.find((page) => page.name === route.value.page || !route.value.page);
+  // The focus follows the navigation, so that a screen reader reads the new page.
+  useEffect(
+    () =>
+      route.subscribe(() => {
+        ask();
+        main.current?.focus({ preventScroll: true });
+        scrollTo(0, 0);
+      }),
+    [],
+  );
+  return (
+    <div class="shell">
+      <header>
+        <div class="brand">
+          <Icon name="logo" />
+          Tiercel{may.watch && <ClusterBadge />}
+        </div>
+        <nav aria-label="Pages">
+          {allowed.map((page) => (
+            <a href={href(page.name)} aria-current={page === current ? "page" : undefined}>
+              <Icon name={page.name} />
+              {page.title}
+            </a>
+          ))}
+        </nav>
+        <Account />
+      </header>
+      <main class="stack" ref={main} tabIndex={-1}>
+        <Guarded key={route.value} View={current?.View ?? Missing} />
+        <Overlays />
+      </main>
+    </div>
+  );
+}
+
+function ClusterBadge() {
+  const { value, error } = useGet("/cluster/status", {}, 4000);
+  return <span role="status">{error ? <Badge state="no_answer" /> : value && <Badge state={value.state} />}</span>;
+}
+
+function Account() {
+  const who = identity.value;
+  if (!who) return null;
+  return (
+    <div class="account small">
+      <b>{who.authenticated ? who.name : "No sign-in needed"}</b>
+      <div class="muted">
+        {who.authenticated ? `${who.role} · ${who.tenant ?? "whole cluster"}` : "This node has no tokens."}
+      </div>
+      {who.expires_at && <div class="muted">Token expires {until(who.expires_at)}</div>}
+      <div class="actions">
+        <button onClick={toggleTheme}>{dark.value ? "Light" : "Dark"} theme</button>
+        {who.authenticated && <button onClick={() => signOut()}>Sign out</button>}
+      </div>
+    </div>
+  );
+}
+
+/** Keeps the navigation usable if a page fails, for example on an answer of a newer node. */
+function Guarded({ View }: { View: FunctionComponent }) {
+  const [error] = useErrorBoundary((cause) => console.error(cause));
+  if (!error) return <View />;
+  return (
+    <Page title="This page failed">
+      <Notice tone="critical">{messageOf(error)} Reload it to try again.</Notice>
+    </Page>
+  );
+}
+
+const Missing = () => (
+  <Page title="No such page">
+    <Empty>This page does not exist, or your token does not allow it.</Empty>
+  </Page>
+);
+
+function App() {
+  if (identity.value === undefined) return <Empty>Loading…</Empty>;
+  return identity.value ? <Shell /> : <SignIn />;
+}
+
+render(<App />, document.getElementById("app")!);
+void signIn();

@@ -1,0 +1,60 @@
+import { useGet } from "../api/poll";
+import { may } from "../api/session";
+import { bytes, plural, tierName, time } from "../format";
+import { Preview } from "../preview/view";
+import { href } from "../route";
+import { Action, Card, Facts, Loaded, Noted, Page } from "../ui";
+import { relocate, remove, retier } from "./actions";
+import { Download } from "./download";
+import { Breadcrumbs, nameOf, type FileRef } from "./paths";
+import { Versions } from "./versions";
+
+export function FilePage(file: FileRef) {
+  const { tenant, path, version } = file;
+  const polled = useGet("/files/{path}", { tenant, id: path, query: { receipt: true, version } }, 5000);
+  const receipt = polled.error ? undefined : polled.value;
+  const actions = receipt && (
+    <>
+      <Download {...file} />
+      {may.write && !version && (
+        <>
+          <Action run={() => relocate(file, "copy")}>Copy</Action>
+          <Action run={() => relocate(file, "move")}>Move</Action>
+          <Action run={() => retier(file, receipt.tier.asked)}>Change tier</Action>
+          <Action kind="danger" run={() => remove(file, receipt.etag)}>
+            Delete
+          </Action>
+        </>
+      )}
+    </>
+  );
+  return (
+    <Page
+      title={nameOf(path) + (version ? `, version ${version}` : "")}
+      about={<Breadcrumbs {...file} />}
+      actions={actions}
+    >
+      <Loaded of={polled}>
+        {(r) => (
+          <>
+            <Card title="Details" actions={<a href={href("placement", { tenant, path })}>Why is it here?</a>}>
+              <Facts
+                of={{
+                  Size: <Noted note={plural(r.size_bytes, "byte")}>{bytes(r.size_bytes)}</Noted>,
+                  Tier: tierName(r.tier.asked),
+                  "Durable copies": `${r.tier.copies_durable} of ${r.tier.copies_wanted}`,
+                  Modified: time(r.modified_at),
+                  CRC32C: <span class="id">{r.checksum_crc32c}</span>,
+                }}
+              />
+            </Card>
+            <Preview key={r.etag} file={file} size={r.size_bytes} etag={r.etag} />
+          </>
+        )}
+      </Loaded>
+      <Card title="Versions">
+        <Versions tenant={tenant} of={{ path }} />
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,8 @@
+declare module "*.txt" {
+  const text: string;
+  export default text;
+}
+
+interface Window {
+  trustedTypes?: { createPolicy<Rules>(name: string, rules: Rules): Rules };
+}

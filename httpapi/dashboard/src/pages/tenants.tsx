@@ -1,0 +1,103 @@
+import { call } from "../api/client";
+import { useGet } from "../api/poll";
+import { may } from "../api/session";
+import type { Schema } from "../api/types";
+import { bytes, count, exactBytes, parseBytes, plural, until } from "../format";
+import { go, href, param } from "../route";
+import { Action, Badge, Card, Field, Loaded, Page, submitted, Table, Usage, useCursor, type Question } from "../ui";
+
+const setQuota = (quota?: Schema<"Quota">): Question => ({
+  title: quota ? `Quota of ${quota.tenant}` : "Set a quota",
+  text: "Writes beyond the limit are refused. Files that are stored already stay.",
+  body: (
+    <>
+      {!quota && <Field name="tenant" label="Tenant" required />}
+      <Field
+        name="limit"
+        label="Limit"
+        value={quota?.limit_bytes == null ? "" : exactBytes(quota.limit_bytes)}
+        placeholder="500 GiB"
+        hint="Empty: no limit."
+      />
+    </>
+  ),
+  verb: "Save",
+  async run(values) {
+    const body = { tenant: quota?.tenant ?? values("tenant"), limit_bytes: parseBytes(values("limit")) ?? null };
+    const { tenant, limit_bytes: limit } = await call("post", "/quotas", { body });
+    return `The tenant ${tenant} ${limit === null ? "has no limit" : `may store ${bytes(limit)}`}.`;
+  },
+});
+
+async function verify(): Promise<string | Question> {
+  const { ok, files, tenants, differences } = await call("post", "/quotas/verify");
+  if (ok) return `The counted usage is right: ${plural(files, "file")} of ${plural(tenants, "tenant")}.`;
+  return {
+    title: "The counted usage differs from the files",
+    body: (
+      <Table
+        label="Differences"
+        rows={differences}
+        columns={[
+          ["Tenant", (d) => d.tenant],
+          ["Counted", (d) => `${plural(d.counted_bytes, "byte")}, ${plural(d.counted_files, "file")}`],
+          ["Found", (d) => `${plural(d.found_bytes, "byte")}, ${plural(d.found_files, "file")}`],
+        ]}
+      />
+    ),
+    verb: "Verify again",
+    run: verify,
+  };
+}
+
+export function Tenants() {
+  const { query, pager } = useCursor();
+  const name = param("name");
+  const search = (
+    <form class="actions" onSubmit={submitted((values) => go("tenants", { name: values("name") }))}>
+      <Field name="name" label="Name" value={name} />
+      <button>Find</button>
+    </form>
+  );
+  return (
+    <Page
+      title="Tenants"
+      about="Each tenant has its own files, and may have a quota"
+      actions={
+        may.manage && (
+          <>
+            <Action run={verify}>Verify usage</Action>
+            <Action kind="primary" run={setQuota}>
+              Set a quota
+            </Action>
+          </>
+        )
+      }
+    >
+      <Card title="Usage" actions={may.watch && search}>
+        <Loaded of={useGet("/quotas", { query: name ? { tenant: name } : query })}>
+          {({ quotas, next_cursor }) => (
+            <>
+              <Table
+                label="List of tenants"
+                empty="A tenant appears here with its first file or quota."
+                rows={quotas}
+                rowKey={(q) => q.tenant}
+                columns={[
+                  ["Tenant", ({ tenant }) => (may.manage ? <a href={href("files", { tenant })}>{tenant}</a> : tenant)],
+                  ["Used", (q) => <Usage used={q.used_bytes} total={q.limit_bytes} />],
+                  ["Limit", (q) => (q.limit_bytes === null ? "None" : bytes(q.limit_bytes)), "number"],
+                  ["Reserved", (q) => bytes(q.reserved_bytes), "number"],
+                  ["Files", (q) => count(q.files), "number"],
+                  ["Full", (q) => (q.over_quota ? <Badge state="over_quota" /> : until(q.forecast_full_at)), "number"],
+                  may.manage && ["Actions", (q) => <Action run={() => setQuota(q)}>Change quota</Action>, "buttons"],
+                ]}
+              />
+              {pager(next_cursor)}
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,80 @@
+import { useGet } from "../api/poll";
+import { may } from "../api/session";
+import type { Schema } from "../api/types";
+import { bytes, diskName, millis, percent, tierName, time, words } from "../format";
+import { Badge, Card, Facts, Loaded, Notice, Page, Table, Usage } from "../ui";
+import { WorkerActions } from "./worker-actions";
+
+export function WorkerState({ worker }: { worker: Schema<"Worker"> }) {
+  return (
+    <span class="actions">
+      <Badge state={worker.state} />
+      {worker.draining && <Badge state="draining" />}
+      {worker.disk_error && <Badge state="disk_error" />}
+    </span>
+  );
+}
+
+export function WorkerPage({ id }: { id: string }) {
+  const polled = useGet("/cluster/workers/{id}", { id });
+  return (
+    <Page title={`Worker ${id}`} actions={may.manage && polled.value && <WorkerActions worker={polled.value} />}>
+      <Loaded of={polled}>
+        {(w) => (
+          <>
+            {w.disk_error && <Notice tone="critical">The disk takes nothing new: {w.disk_error}</Notice>}
+            <Card title="Details" actions={<WorkerState worker={w} />}>
+              <Facts
+                of={{
+                  Datacenter: w.dc,
+                  Rack: w.rack,
+                  Host: w.host,
+                  Role: words(w.role),
+                  "Rank as next master": w.candidate_rank,
+                  "Address for nodes": w.address,
+                  "Address for clients": w.http_address,
+                  Program: w.version,
+                  [`Disk (${diskName(w.disk_type)})`]: <Usage used={w.used_bytes} total={w.total_bytes} />,
+                  Free: bytes(w.free_bytes),
+                  Load: percent(w.silent_since ? null : w.io_load),
+                  Latency: millis(w.silent_since ? null : w.latency_ms),
+                  Lag: bytes(w.lag_bytes),
+                  "Last heartbeat": time(w.last_heartbeat_at),
+                  "Missed heartbeats": w.missed_heartbeats,
+                }}
+              />
+            </Card>
+            <Card title="Changes of state">
+              <Table
+                label="List of changes"
+                empty="The present master has seen none."
+                rows={w.transitions?.toReversed() ?? []}
+                columns={[
+                  ["Time", (t) => time(t.at)],
+                  ["From", (t) => words(t.from)],
+                  ["To", (t) => <Badge state={t.to} />],
+                  ["Cause", (t) => t.cause, "prose"],
+                ]}
+              />
+            </Card>
+            <Card title="Volumes">
+              <Table
+                label="List of volumes"
+                empty="This worker holds no volume."
+                rows={w.volume_list ?? []}
+                columns={[
+                  ["Volume", (v) => v.volume_id],
+                  ["Tier", (v) => tierName(v.tier)],
+                  ["State", (v) => words(v.state) + (v.primary ? ", primary" : "")],
+                  ["Verified", (v) => (v.verified ? "Yes" : "No")],
+                  ["Live", (v) => bytes(v.live_bytes), "number"],
+                  ["Size", (v) => bytes(v.total_bytes), "number"],
+                ]}
+              />
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

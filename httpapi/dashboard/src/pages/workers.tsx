@@ -1,0 +1,101 @@
+import { useState } from "preact/hooks";
+import { useGet } from "../api/poll";
+import { may } from "../api/session";
+import type { Schema } from "../api/types";
+import { count, diskName, millis, percent, plural, words } from "../format";
+import { href, param } from "../route";
+import { Badge, Card, Field, Loaded, Noted, Page, Table, toneOf, Usage } from "../ui";
+import { WorkerActions } from "./worker-actions";
+import { WorkerPage, WorkerState } from "./worker";
+
+type Worker = Schema<"Worker">;
+
+const { compare } = new Intl.Collator("en", { numeric: true });
+const byPlace = (a: Worker, b: Worker) => compare(a.dc, b.dc) || compare(a.rack, b.rack) || compare(a.host, b.host);
+const rackOf = (w: Worker) => [w.dc, w.rack].filter(Boolean).join(" / ") || "No datacenter or rack named";
+const stateOf = (w: Worker) =>
+  w.state !== "healthy" ? w.state : w.disk_error ? "disk_error" : w.draining ? "draining" : "healthy";
+
+export const Workers = () => (param("id") ? <WorkerPage id={param("id")} /> : <AllWorkers />);
+
+function AllWorkers() {
+  const [filter, setFilter] = useState("");
+  const matches = (w: Worker) =>
+    [w.worker_id, rackOf(w), w.host, w.address, words(stateOf(w)), w.role, w.disk_type]
+      .join(" ")
+      .toLowerCase()
+      .includes(filter.toLowerCase());
+  return (
+    <Page title="Workers" about="By datacenter, rack and host">
+      <Loaded of={useGet("/cluster/workers")}>
+        {(list) => {
+          const workers = list.workers.toSorted(byPlace);
+          return (
+            <>
+              <Racks workers={workers.filter((w) => w.state !== "left")} />
+              <Card
+                title="All workers"
+                actions={<Field name="filter" label="Filter" placeholder="Host, rack, state…" changed={setFilter} />}
+              >
+                <Table
+                  label="List of workers"
+                  empty="No worker matches."
+                  rows={workers.filter(matches)}
+                  rowKey={(w) => w.worker_id}
+                  group={rackOf}
+                  columns={[
+                    [
+                      "Host and worker",
+                      (w) => (
+                        <Noted note={<span class="id">{w.worker_id}</span>}>
+                          <a href={href("workers", { id: w.worker_id })}>{w.host}</a>
+                        </Noted>
+                      ),
+                    ],
+                    ["State", (w) => <WorkerState worker={w} />],
+                    ["Role", (w) => (w.role === "master" ? <Badge state="master" /> : words(w.role))],
+                    ["Disk", (w) => diskName(w.disk_type)],
+                    ["Used", (w) => <Usage used={w.used_bytes} total={w.total_bytes} />],
+                    ["Load", (w) => percent(w.silent_since ? null : w.io_load), "number"],
+                    ["Latency", (w) => millis(w.silent_since ? null : w.latency_ms), "number"],
+                    ["Missed beats", (w) => count(w.missed_heartbeats), "number"],
+                    may.manage && ["Actions", (w) => <WorkerActions worker={w} />, "buttons"],
+                  ]}
+                />
+              </Card>
+            </>
+          );
+        }}
+      </Loaded>
+    </Page>
+  );
+}
+
+/** One square for each worker. Keyboards and screen readers get the same from the table. */
+function Racks({ workers }: { workers: Worker[] }) {
+  const states = [...Map.groupBy(workers, stateOf)];
+  return (
+    <Card
+      title={plural(workers.length, "worker")}
+      actions={states.map(([state, all]) => (
+        <Badge state={state} times={all.length} />
+      ))}
+    >
+      <div class="racks" aria-hidden="true">
+        {[...Map.groupBy(workers, rackOf)].map(([rack, all]) => (
+          <div key={rack}>
+            <p class="muted small">{rack}</p>
+            {all.map((w) => (
+              <a
+                class={toneOf(stateOf(w))}
+                tabIndex={-1}
+                href={href("workers", { id: w.worker_id })}
+                title={`${w.host}: ${words(stateOf(w))}`}
+              />
+            ))}
+          </div>
+        ))}
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,37 @@
+import { limits, type Shown, type Source } from "./shape";
+
+type Size = [width: number, height: number];
+
+function jpegSize(view: DataView): Size {
+  for (let at = 2; view.getUint8(at) === 0xff;) {
+    const marker = view.getUint8(at + 1);
+    if (marker >= 0xc0 && marker <= 0xc2) return [view.getUint16(at + 7), view.getUint16(at + 5)];
+    if (marker < 0xdb && marker !== 0xc4) break; // only tables and metadata may precede the frame
+    at += marker === 0xff ? 1 : 2 + view.getUint16(at + 2);
+  }
+  throw new Error("this kind of JPEG is not supported");
+}
+
+/** Reads the size from the header, because a small file can decode to gigabytes. */
+function sizeOf(buffer: ArrayBuffer): Size {
+  const view = new DataView(buffer);
+  const has = (at: number, text: string) => [...text].every((c, i) => view.getUint8(at + i) === c.charCodeAt(0));
+  const bits = (at: number, shift: number, width: number) => (view.getUint32(at, true) >>> shift) % 2 ** width;
+  if (has(0, "\x89PNG") && has(12, "IHDR")) return [view.getUint32(16), view.getUint32(20)];
+  if (has(0, "\xff\xd8")) return jpegSize(view);
+  if (has(0, "GIF8")) return [bits(6, 0, 16), bits(8, 0, 16)];
+  if (has(0, "RIFF")) {
+    if (has(8, "WEBPVP8 ")) return [bits(26, 0, 14), bits(26, 16, 14)];
+    if (has(8, "WEBPVP8L")) return [bits(21, 0, 14) + 1, bits(21, 14, 14) + 1];
+    if (has(8, "WEBPVP8X")) return [bits(24, 0, 24) + 1, bits(27, 0, 24) + 1];
+  }
+  throw new Error("it is not a PNG, JPEG, GIF or WebP image");
+}
+
+/** Returns pixels only. The content never gets a URL under which a browser could open it as a document. */
+export async function image(source: Source): Promise<Shown> {
+  const buffer = await source.read(0, source.size);
+  const [width, height] = sizeOf(buffer);
+  if (width * height > limits.pixels) throw new Error(`${width} × ${height} pixels are too many`);
+  return { about: `Image, ${width} × ${height} pixels`, image: await createImageBitmap(new Blob([buffer])) };
+}

@@ -1,0 +1,72 @@
+import { decompress } from "fzstd";
+import {
+  parquetMetadataAsync,
+  parquetReadObjects,
+  parquetSchema,
+  snappyUncompress,
+  type FileMetaData,
+} from "hyparquet";
+import { messageOf, plural } from "../format";
+import { cell, grid, limits, type Shown, type Source } from "./shape";
+
+const maxExpandedBytes = 128 << 20;
+const maxValues = 8e6;
+
+/** Returns the columns whose first row group fits the bounds. A column is read a row group at a time. */
+function affordable(metadata: FileMetaData, names: string[]): string[] {
+  let [bytesLeft, valuesLeft] = [limits.readBytes * 0.75, maxValues];
+  const chunks = metadata.row_groups[0]?.columns.flatMap((column) => column.meta_data ?? []) ?? [];
+  return names.slice(0, limits.columns).filter((name) => {
+    const own = chunks.filter((chunk) => chunk.path_in_schema[0] === name);
+    const bytes = own.reduce((sum, chunk) => sum + Number(chunk.total_compressed_size), 0);
+    const values = own.reduce((sum, chunk) => sum + Number(chunk.num_values), 0);
+    if (bytes > bytesLeft || values > valuesLeft) return false;
+    bytesLeft -= bytes;
+    valuesLeft -= values;
+    return true;
+  });
+}
+
+function boundedCompressors() {
+  let left = maxExpandedBytes;
+  const bounded = (expand: (input: Uint8Array, output: Uint8Array) => void) => (input: Uint8Array, length: number) => {
+    if ((left -= length) < 0) throw new Error("the pages expand too much");
+    const output = new Uint8Array(length);
+    expand(input, output);
+    return output;
+  };
+  return { SNAPPY: bounded(snappyUncompress), ZSTD: bounded(decompress) };
+}
+
+export async function parquet(source: Source): Promise<Shown> {
+  const file = { byteLength: source.size, slice: (start: number, end = source.size) => source.read(start, end) };
+  const metadata = await parquetMetadataAsync(file);
+  const fields = parquetSchema(metadata).children.map(({ element }) => element);
+  const types = fields.map((f) => [f.name, f.logical_type?.type ?? f.converted_type ?? f.type ?? "STRUCT"]);
+  const schema = grid("Columns", ["Name", "Type"], types, 1000);
+  const groups = plural(metadata.row_groups.length, "row group");
+  const about = `Parquet, ${plural(Number(metadata.num_rows), "row")} in ${groups}`;
+  try {
+    const columns = affordable(
+      metadata,
+      fields.map((field) => field.name),
+    );
+    if (!columns.length) throw new Error("the first row group is too large");
+    const rowEnd = Math.min(limits.rows, Number(metadata.row_groups[0]?.num_rows ?? 0));
+    const rows = await parquetReadObjects({ file, metadata, columns, rowEnd, compressors: boundedCompressors() });
+    const label = `First rows, ${columns.length} of ${plural(fields.length, "column")}`;
+    return {
+      about,
+      grids: [
+        grid(
+          label,
+          columns,
+          rows.map((row) => columns.map((name) => row[name])),
+        ),
+        schema,
+      ],
+    };
+  } catch (error) {
+    return { about, grids: [schema], problem: `The rows are not shown. ${cell(messageOf(error))}` };
+  }
+}

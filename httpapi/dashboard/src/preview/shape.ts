@@ -1,0 +1,60 @@
+// What the page and the preview worker send each other, and the bounds of a preview.
+
+export const limits = {
+  readBytes: 16 << 20,
+  textBytes: 128 << 10,
+  rows: 50,
+  columns: 24,
+  cellLength: 200,
+  tensors: 5000,
+  pixels: 50e6,
+  seconds: 30,
+};
+
+export interface Order {
+  url: string;
+  headers: Record<string, string>;
+  path: string;
+  size: number;
+}
+
+export interface Grid {
+  label: string;
+  titles: string[];
+  rows: string[][];
+}
+
+export interface Shown {
+  about?: string;
+  problem?: string;
+  text?: string;
+  image?: ImageBitmap;
+  grids?: Grid[];
+}
+
+export interface Source {
+  size: number;
+  /** Returns the bytes from start up to end, or up to the end of the file. */
+  read(start: number, end: number): Promise<ArrayBuffer>;
+}
+
+export function cell(value: unknown): string {
+  const plain = (_: string, inner: unknown) => (typeof inner === "bigint" ? String(inner) : inner);
+  const text =
+    value instanceof Uint8Array
+      ? `(${value.length} bytes)`
+      : typeof value === "object"
+        ? JSON.stringify(value, plain)
+        : String(value ?? "");
+  return text.length > limits.cellLength ? `${text.slice(0, limits.cellLength)}…` : text;
+}
+
+export function grid(label: string, titles: unknown[], rows: unknown[][], maxRows = limits.rows): Grid {
+  const cells = (row: unknown[]) => row.slice(0, limits.columns).map(cell);
+  const cuts = [label];
+  if (rows.length > maxRows) cuts.push(`the first ${maxRows}`);
+  if (titles.length > limits.columns) cuts.push(`the first ${limits.columns} columns`);
+  return { label: cuts.join(", "), titles: cells(titles), rows: rows.slice(0, maxRows).map(cells) };
+}
+
+export const decode = (buffer: ArrayBuffer) => new TextDecoder().decode(buffer);

@@ -1,0 +1,7 @@
+export * from "./dialog";
+export * from "./form";
+export * from "./icon";
+export * from "./layout";
+export * from "./names";
+export * from "./state";
+export * from "./table";

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { button, check, click, fill, open, page, see, signIn } from "./browser.js";
+import { api, nodes, put, tiercel, west } from "./cluster.js";
+
+test("a wrong token is refused", async () => {
+  await open("");
+  await fill({ Token: "wrong" });
+  await click("Sign in");
+  await page.getByRole("alert").waitFor();
+  await check("sign-in");
+});
+
+test("a tenant sees only its pages and files, until its token is revoked", async () => {
+  await put("/ours.txt", "of acme", { "X-Tenant-ID": "acme" });
+  await signIn("trainer");
+  await see("ours.txt");
+  assert.deepEqual(await page.locator("header nav a").allInnerTexts(), ["Files", "Why is it here", "Tenants", "Tiers"]);
+  await open("workers");
+  await see("your token does not allow it");
+  await open("tenants");
+  await see("7 B");
+  tiercel("token revoke trainer");
+  nodes[0].process.kill("SIGHUP");
+  await button("Sign in").waitFor();
+});
+
+test("a read-only token gets no controls, and signing out forgets it", async () => {
+  await signIn("viewer");
+  const pages = {
+    workers: "store-4",
+    tiers: "Consistency",
+    settings: "upgrade.hold",
+    links: "No links",
+    files: "No files",
+  };
+  for (const [name, text] of Object.entries(pages)) {
+    await open(name);
+    await see(text);
+    assert.deepEqual(await page.locator("main button").allInnerTexts(), name === "files" ? ["Search"] : []);
+  }
+  await click("Sign out");
+  await page.reload();
+  await signIn("ops");
+});
+
+test("token and theme outlast a reload", async () => {
+  await click("Dark theme");
+  await page.reload();
+  await click("Light theme");
+});
+
+test("another site cannot change a node without tokens", async () => {
+  await api("PUT", "/files/kept", "x", {}, west);
+  const other = await page.context().newPage();
+  await other.goto(`${nodes[1].url}/healthz`);
+  await other.evaluate(
+    (url) => fetch(url, { method: "POST", mode: "no-cors", body: '{"from":"/kept","to":"/taken"}' }),
+    `${west.url}/api/v1/storage/move`,
+  );
+  await other.close();
+  assert.equal(await api("GET", "/files/kept", null, {}, west), "x");
+});

@@ -1,0 +1,79 @@
+import { parquetWriteBuffer } from "hyparquet-writer";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { card, check, open, page, problems, see } from "./browser.js";
+import { api, eventually, put, west } from "./cluster.js";
+
+const join = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part.buffer ?? part, "latin1")));
+const safetensors = (header, rest = "") => join(BigUint64Array.of(BigInt(header.length)), header, rest);
+
+function npy(type, shape, values) {
+  const header = `{'descr': '${type}', 'fortran_order': False, 'shape': (${shape}), }\n`;
+  return join("\x93NUMPY\x01\0", Uint16Array.of(header.length), header, values);
+}
+
+const parquet = Buffer.from(
+  parquetWriteBuffer({
+    columnData: [
+      { name: "id", type: "INT64", data: [1n, 2n, 9007199254740993n] },
+      { name: "species", type: "STRING", data: ["peregrine", "kestrel", "merlin"] },
+    ],
+  }),
+);
+
+async function preview(name, content, expected, headers) {
+  await put(`/samples/${name}`, content, headers);
+  await open("files", { path: `/samples/${name}` });
+  await see(expected, card("Preview"));
+}
+
+async function picture(type) {
+  const url = await page.evaluate((type) => document.createElement("canvas").toDataURL(`image/${type}`), type);
+  return Buffer.from(url.split(",")[1], "base64");
+}
+
+test("each format has a preview", async () => {
+  for (const type of ["png", "jpeg", "webp"]) await preview(`a.${type}`, await picture(type), "Image, 300 × 150");
+  await preview("a.jsonl", '{"id":9007199254740993,"__proto__":1}\nnull\n{broken\n', /^9007199254740993$/);
+  await preview("a.npy", npy("<f2", "2, 2", Uint16Array.of(0, 0, 0, 0xc100)), /^-2.5$/);
+  // This one is larger than a preview may read.
+  const header = '{"embed":{"dtype":"U8","shape":[17,1048576],"data_offsets":[0,17825792]}}';
+  await preview("a.safetensors", safetensors(header, new Uint8Array(17 << 20)), "17,825,792 parameters");
+  await preview("birds.parquet", parquet, /^9007199254740993$/);
+  await check("file");
+});
+
+test("malformed files and bombs get a message", async () => {
+  await preview("bomb.png", (await picture("png")).fill(1, 16, 24), "pixels are too many");
+  await preview("bomb.txt", gzipSync(Buffer.alloc(1 << 20)), "Content-Encoding", { "Content-Encoding": "gzip" });
+  await preview("bad.npy", npy("<f8", "99999999999, 99999999999", ""), "cut short");
+  await preview("bad.safetensors", safetensors('{"a":null}'), "no shape");
+  await preview("huge.safetensors", safetensors(" ".repeat(17 << 20)), "more than 16 MiB");
+  await preview("cut.parquet", parquet.subarray(0, 99), "No preview");
+  await preview("bad.parquet", Buffer.from(parquet).fill(0xff, 4, 40), "The rows are not shown");
+});
+
+test("stored HTML, SVG and scripts never run", async () => {
+  const script = "window.ran = true";
+  const svg = `<svg xmlns="http://www.w3.org/2000/svg"><script>${script}</script></svg>`;
+  await preview("evil.svg", svg, script, { "Content-Type": "image/svg+xml" });
+  await preview("evil.png", svg, "not a PNG", { "Content-Type": "image/svg+xml" });
+  assert.equal(await page.evaluate(() => window.ran), undefined);
+  assert.deepEqual(problems, []);
+
+  // A node without tokens serves files to a plain link.
+  const other = await page.context().newPage();
+  for (const type of ["text/html", "image/svg+xml"]) {
+    await api("PUT", `/files/${type}`, svg, { "Content-Type": type }, west);
+    await other.goto(`${west.url}/api/v1/storage/files/${type}`);
+    assert.deepEqual(await other.evaluate(() => [window.ran, origin]), [undefined, "null"]);
+  }
+  await other.close();
+
+  await api("PUT", "/files/evil.js", script, { "Content-Type": "text/javascript" }, west);
+  await open("files", {}, west);
+  await assert.rejects(page.evaluate(() => import("/api/v1/storage/files/evil.js")));
+  await eventually(() => problems.length > 0);
+  assert.match(problems.shift(), /Content Security Policy/);
+});

@@ -1,0 +1,89 @@
+// States that four nodes cannot produce in seconds. These tests edit the real answers on their way to the page.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { act, card, check, click, fill, open, page, row, see } from "./browser.js";
+import { eventually, get } from "./cluster.js";
+
+async function answer(path, edit) {
+  const json = await eventually(async () => {
+    const real = await get(path);
+    return { ...real, ...edit(real) };
+  });
+  await page.route(
+    (url) => url.pathname.endsWith(path),
+    (route) => route.fulfill({ json }),
+  );
+}
+
+test("1,000 workers are paged and filtered", async () => {
+  await answer("/cluster/workers", ({ workers }) => ({
+    workers: Array.from({ length: 1000 }, (_, i) => ({
+      ...workers[i % 4],
+      worker_id: `n-${i}`,
+      host: `host-${i}`,
+      rack: `rack-${Math.floor(i / 40)}`,
+      state: i === 777 ? "unreachable" : "healthy",
+    })),
+  }));
+  await open("workers");
+  await click("Next");
+  await see("51–100 of 1,000");
+  await fill({ Filter: "unreachable" });
+  await see("host-777");
+  assert.equal(await row("host-").count(), 1);
+});
+
+test("the overview names lost files and the forecast, and releases the storm brake", async () => {
+  const forecast_full_at = new Date(Date.now() + 12 * 86_400_000);
+  await answer("/cluster/status", ({ capacity }) => ({
+    capacity: { ...capacity, forecast_full_at },
+    storm_brake: { engaged: true, would_move_bytes: 1 << 30 },
+    warnings: [{ severity: "critical", text: "the brake is engaged", command: "tiercel workers" }],
+  }));
+  await answer("/cluster/replication", ({ tiers }) => void (tiers[0].volumes.lost = 1));
+  await answer("/cluster/replication/files", () => ({ files: [{ tenant: "acme", path: "/gone.bin", state: "lost" }] }));
+  await open("overview");
+  for (const text of ["in 12 days", "tiercel workers", "/gone.bin"]) await see(text);
+  await Promise.all([page.waitForResponse("**/storm-brake/release"), act("Release the brake", "Release")]);
+});
+
+test("a link lists its conflicts", async () => {
+  const link = {
+    name: "dr",
+    state: "held",
+    mode: "two_way",
+    prefixes: [],
+    endpoints: [],
+    backlog: {},
+    held: 0,
+    conflicts: 1,
+  };
+  await answer("/cluster/links", () => ({ links: [link] }));
+  await answer("/cluster/links/dr/files", () => ({
+    files: [{ path: "/both.txt", state: "conflict" }],
+    next_cursor: "",
+  }));
+  await open("links");
+  await see("/both.txt");
+});
+
+test("a chart has a table with its values", async () => {
+  await answer("/cluster/history", ({ points }) => {
+    points.at(-1).rest.reads.bytes_per_second = 2 << 20;
+    points.at(-1).s3.reads.bytes_per_second = 1 << 20;
+  });
+  await open("overview");
+  await Promise.all([page.waitForRequest("**/history?range=day"), click("Last day")]);
+  await card("Throughput").locator("canvas").waitFor();
+  await click("Table", card("Throughput"));
+  await row("3 MiB/s", card("Throughput")).waitFor();
+});
+
+test("the overview fits a phone", async () => {
+  const size = page.viewportSize();
+  await page.setViewportSize({ width: 390, height: 800 });
+  await open("overview");
+  await check("phone");
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+  await page.setViewportSize(size);
+});
