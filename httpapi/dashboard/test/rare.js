@@ -84,6 +84,6 @@ test("the overview fits a phone", async () => {
   await page.setViewportSize({ width: 390, height: 800 });
   await open("overview");
   await check("phone");
-  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+  await eventually(() => page.evaluate(() => document.documentElement.scrollWidth === 390));
   await page.setViewportSize(size);
 });

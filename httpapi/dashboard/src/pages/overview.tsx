@@ -3,7 +3,20 @@ import { useGet } from "../api/poll";
 import { may } from "../api/session";
 import type { Schema } from "../api/types";
 import { bytes, count, diskName, messageOf, plural, time, until } from "../format";
-import { Action, Badge, Card, Icon, Loaded, Page, Prose, Stat, Table, Usage, WorkerLink, type Question } from "../ui";
+import {
+  Action,
+  Badge,
+  Card,
+  DiskUsage,
+  Icon,
+  Loaded,
+  Page,
+  Prose,
+  Stat,
+  Table,
+  WorkerLink,
+  type Question,
+} from "../ui";
 import { TrafficCharts } from "./charts";
 import { Redundancy } from "./redundancy";
 
@@ -81,15 +94,17 @@ function Warnings({ status: { warnings, storm_brake: brake } }: { status: Status
         brake?.engaged && <Action run={() => releaseBrake(brake.would_move_bytes)}>Release the brake</Action>
       }
     >
-      <Table
-        label="List of warnings"
-        rows={warnings}
-        columns={[
-          ["Severity", (w) => <Badge state={w.severity} />],
-          ["What is wrong, and what to do", (w) => <Prose text={messageOf(w.text)} />, "prose"],
-          ["Command", (w) => w.command && <code class="command">{w.command}</code>],
-        ]}
-      />
+      <ul class="warnings">
+        {warnings.map((w) => (
+          <li>
+            <span>
+              <Badge state={w.severity} />
+            </span>
+            <Prose text={messageOf(w.text)} />
+            {w.command && <code>{w.command}</code>}
+          </li>
+        ))}
+      </ul>
     </Card>
   );
 }
@@ -106,7 +121,7 @@ function Figures({ status: { files, capacity } }: { status: Status }) {
         {factor > 0 && `${factor.toFixed(1)} times the content`}
       </Stat>
       <Stat label="Free (raw)" value={bytes(capacity?.free_bytes)}>
-        {capacity && `of ${bytes(capacity.total_bytes)} in service`}
+        {capacity && `on disks of ${bytes(capacity.total_bytes)}`}
       </Stat>
       <Stat label="Full" value={fullAt ? until(fullAt) : "No forecast"}>
         {fullAt ? "at the growth of the last day" : "it needs a history of growth"}
@@ -124,7 +139,7 @@ function Capacity({ status }: { status: Status }) {
         rows={Object.entries(status.capacity?.by_disk_type ?? {})}
         columns={[
           ["Disks", ([type]) => diskName(type)],
-          ["Used", ([, disks]) => <Usage used={disks.used_bytes} total={disks.total_bytes} />],
+          ["Used of usable", ([, disks]) => <DiskUsage of={disks} />],
           ["Free", ([, disks]) => bytes(disks.free_bytes), "number"],
           ["Full", ([, disks]) => until(disks.forecast_full_at), "number"],
         ]}

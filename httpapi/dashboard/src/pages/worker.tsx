@@ -2,7 +2,7 @@ import { useGet } from "../api/poll";
 import { may } from "../api/session";
 import type { Schema } from "../api/types";
 import { bytes, diskName, millis, percent, tierName, time, words } from "../format";
-import { Badge, Card, Facts, Loaded, Notice, Page, Table, Usage } from "../ui";
+import { Badge, Card, DiskUsage, Facts, Loaded, Notice, Page, Table } from "../ui";
 import { WorkerActions } from "./worker-actions";
 
 export function WorkerState({ worker }: { worker: Schema<"Worker"> }) {
@@ -34,7 +34,7 @@ export function WorkerPage({ id }: { id: string }) {
                   "Address for nodes": w.address,
                   "Address for clients": w.http_address,
                   Program: w.version,
-                  [`Disk (${diskName(w.disk_type)})`]: <Usage used={w.used_bytes} total={w.total_bytes} />,
+                  [`Disk (${diskName(w.disk_type)})`]: <DiskUsage of={w} />,
                   Free: bytes(w.free_bytes),
                   Load: percent(w.silent_since ? null : w.io_load),
                   Latency: millis(w.silent_since ? null : w.latency_ms),

@@ -4,7 +4,7 @@ import { may } from "../api/session";
 import type { Schema } from "../api/types";
 import { count, diskName, millis, percent, plural, words } from "../format";
 import { href, param } from "../route";
-import { Badge, Card, Field, Loaded, Noted, Page, Table, toneOf, Usage } from "../ui";
+import { Badge, Card, DiskUsage, Field, Loaded, Noted, Page, Table, toneOf } from "../ui";
 import { WorkerActions } from "./worker-actions";
 import { WorkerPage, WorkerState } from "./worker";
 
@@ -55,7 +55,7 @@ function AllWorkers() {
                     ["State", (w) => <WorkerState worker={w} />],
                     ["Role", (w) => (w.role === "master" ? <Badge state="master" /> : words(w.role))],
                     ["Disk", (w) => diskName(w.disk_type)],
-                    ["Used", (w) => <Usage used={w.used_bytes} total={w.total_bytes} />],
+                    ["Used of usable", (w) => <DiskUsage of={w} />],
                     ["Load", (w) => percent(w.silent_since ? null : w.io_load), "number"],
                     ["Latency", (w) => millis(w.silent_since ? null : w.latency_ms), "number"],
                     ["Missed beats", (w) => count(w.missed_heartbeats), "number"],

@@ -71,7 +71,7 @@ function optionsOf({ series, format, binary, history }: Props, box: HTMLElement)
   const colour = (name: string) => style.getPropertyValue(`--${name}`);
   const axis = { stroke: colour("muted"), font: `11px ${style.fontFamily}`, ticks: { show: false } };
   const clock = (at: number) => time(at * 1000).slice(11, 16);
-  const leastSeconds = Math.max(300, 10 * history.step_seconds);
+  const leastSeconds = Math.max(120, 10 * history.step_seconds);
   return {
     width: box.clientWidth,
     height,

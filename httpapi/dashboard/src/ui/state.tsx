@@ -1,5 +1,6 @@
 import { hasCode } from "../api/client";
 import type { Polled } from "../api/poll";
+import type { Schema } from "../api/types";
 import { bytes, count, messageOf, time, words } from "../format";
 import { Empty, type Content } from "./layout";
 
@@ -70,6 +71,11 @@ export function Usage({ used, total }: { used?: number | null; total?: number | 
       {bytes(used)} <span class="muted">of {bytes(total)}</span>
     </Bar>
   );
+}
+
+/** Other programs may fill a disk, too. So the bar compares with what Tiercel can use, not with the disk's size. */
+export function DiskUsage({ of: { used_bytes: used, free_bytes: free } }: { of: Schema<"WorkerReport"> }) {
+  return <Usage used={used} total={used === null || free === null ? null : used + free} />;
 }
 
 /** Shows a polled answer, or says that it is loading, has failed or is stale. */
