@@ -17,15 +17,21 @@ import (
 // verdicts say of each test of a suite why it failed; empty: it passed.
 type verdicts map[string]string
 
-func TestConformance_Versitygw(t *testing.T) {
-	// The suite expects the owner of a bucket, which is its tenant, to be named like the access key.
-	const secret = "a-secret-for-the-conformance-suite"
+const suiteSecret = "a-secret-for-the-conformance-suite"
+
+// suiteKeys writes a token file, because a node without one refuses the origins of the CORS tests. The suite of
+// versitygw expects the owner of a bucket, which is its tenant, to be named like the access key.
+func suiteKeys(t *testing.T) string {
 	keys := t.TempDir() + "/keys.yaml"
 	text := "tokens: []\nkeys: [{name: suite, role: admin, tenant: default, access_key: default, secret_key: " +
-		secret + "}]"
+		suiteSecret + "}]"
 	require.NoError(t, os.WriteFile(keys, []byte(text), 0o600))
-	out := runSuite(t, s3Node(t, "http", "--auth-tokens", keys),
-		`AWS_ACCESS_KEY_ID=default AWS_SECRET_ACCESS_KEY=`+secret+` $CLIENTS/../../bin/s3-versity`)
+	return keys
+}
+
+func TestConformance_Versitygw(t *testing.T) {
+	out := runSuite(t, s3Node(t, "http", "--auth-tokens", suiteKeys(t)),
+		`AWS_ACCESS_KEY_ID=default AWS_SECRET_ACCESS_KEY=`+suiteSecret+` $CLIENTS/../../bin/s3-versity`)
 	got, running := verdicts{}, ""
 	for _, line := range regexp.MustCompile(`(RUN |PASS|FAIL) \x1b\[0m(.*)`).FindAllStringSubmatch(out, -1) {
 		switch line[1] {
@@ -43,8 +49,9 @@ func TestConformance_Versitygw(t *testing.T) {
 
 // Without SERVER_ENDPOINT these tests would use a public server.
 func TestConformance_MinioGo(t *testing.T) {
-	out := runSuite(t, s3Node(t, "https"), `SERVER_ENDPOINT=$HOST ENABLE_HTTPS=1 SSL_CERT_FILE=$CA TMPDIR=$PWD \
-ACCESS_KEY=tiercel SECRET_KEY=tiercel MINT_MODE=full RUN_ON_FAIL=1 $CLIENTS/../../bin/s3-minio-functional`)
+	out := runSuite(t, s3Node(t, "https", "--auth-tokens", suiteKeys(t)),
+		`SERVER_ENDPOINT=$HOST ENABLE_HTTPS=1 SSL_CERT_FILE=$CA TMPDIR=$PWD \
+ACCESS_KEY=default SECRET_KEY=`+suiteSecret+` MINT_MODE=full RUN_ON_FAIL=1 $CLIENTS/../../bin/s3-minio-functional`)
 	got := verdicts{}
 	for line := range strings.Lines(out) {
 		var result struct{ Name, Status string }
