@@ -57,6 +57,10 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 	case *messages.DescribeArchive:
 		return answered(g.Archive(ctx))
 	}
+	if declared := messages.OperatorRequestOf(request); declared.GetReply() == "StartJobReply" {
+		// A new kind of job needs no case of its own for the tests that call every route.
+		return answered(g.started(messages.JobKind_REPAIR, "", false), g.note(declared.GetDoes()))
+	}
 	return nil, model.Errorf(model.CodeInternal, "ask the master", "the fake does not know %T", request)
 }
 
