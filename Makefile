@@ -27,7 +27,7 @@ FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 SOME_PLANTED := $(shell expr $(FRESH_SEED) % 60 + 1)/60
 PLANTED      ?= $(shell expr $(FRESH_SEED) % 30 + 1)/30
 # Newest commit that users have. Its clusters are upgraded to the present one.
-RELEASED    ?= 05beb3f5aa3b81fc47e2a5cfbd3196b0bd98e81a
+RELEASED    ?= dd358bd9dcb93c55f08e33ec6199647fdb727373
 # Packages that run on real threads, where the race detector pays.
 # actors/runtime/live is raced through actors/edge: its own tests start two networked
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a

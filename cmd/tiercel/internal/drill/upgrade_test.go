@@ -31,7 +31,7 @@ func buildReleased(t *testing.T) string {
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	require.NoError(t, err)
 	dir := t.TempDir()
-	script := fmt.Sprintf("cd %q && git archive %s | tar -x -C %q && cd %q && go build -trimpath -o tiercel ./cmd/tiercel",
+	script := fmt.Sprintf("cd %q && git archive %s | tar -x -C %q && cd %q && CGO_ENABLED=0 go build -trimpath -o tiercel ./cmd/tiercel",
 		strings.TrimSpace(string(top)), commit, dir, dir)
 	out, err := exec.Command("sh", "-c", script).CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -55,6 +55,8 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 	load := procs.StartLoad(c, 6, uint64(time.Now().UnixNano()))
 	load.For(2 * time.Second)
 	var now stand
+	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &now))
+	released := max(1, now.Version) // the first program does not name its version
 	for i, n := range c.Nodes {
 		require.NoError(t, n.Stop(procs.Patience))
 		n.Binary = build(t)
@@ -68,17 +70,17 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 		}
 		if i < 2 {
 			require.NoError(t, c.Soon(n, "/cluster/status", &now))
-			assert.EqualValues(t, 1, now.Version)
+			assert.Equal(t, released, now.Version)
 			assert.Contains(t, fmt.Sprint(now.Warnings), "the cluster is being upgraded")
 		}
 	}
 	require.True(t, procs.Until(procs.Patience, func() bool {
 		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil && strings.Contains(fmt.Sprint(now.Warnings), "upgrade.hold")
 	}), "%+v", now)
-	assert.EqualValues(t, 1, now.Version)
+	assert.Equal(t, released, now.Version)
 	require.NoError(t, c.Do(c.Nodes[0], http.MethodPut, "/cluster/config", anyVersion, `{"upgrade":{"hold":false}}`, nil))
 	require.True(t, procs.Until(procs.Patience, func() bool {
-		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil && now.Version > 1
+		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil && now.Version > released
 	}), "%+v\n%s", now, c.Logs(30))
 	load.For(time.Second)
 
