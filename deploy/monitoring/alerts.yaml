@@ -33,6 +33,14 @@ groups:
           summary: Prometheus does not reach {{ $labels.instance }}.
           description: Run 'tiercel workers'. Start the node, or read in its log why it stopped.
 
+      # A supervisor brings a crashed node back before any other alert fires.
+      - alert: TiercelNodeRestartsOften
+        expr: changes(process_start_time_seconds{job=~".*tiercel.*"}[30m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: The node {{ $labels.instance }} started three times or more in 30 minutes.
+          description: Run 'tiercel events' to see when. Read the node's log, and check whether it ran out of memory.
+
       - alert: TiercelNodeCutOff
         expr: tiercel_node_has_master == 0 and on (job) tiercel_node_has_master == 1
         for: 5m
@@ -56,7 +64,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The master changed more than three times in 15 minutes.
-          description: Run 'tiercel workers' and look for voters with a slow disk, a high load or a bad network.
+          description: >-
+            Run 'tiercel events' for the causes; hand-overs during an upgrade are harmless. Otherwise look in
+            'tiercel workers' for voters with a slow disk, a high load or a bad network.
 
       - alert: TiercelWorkerDown
         expr: |
@@ -69,9 +79,12 @@ groups:
           description: >-
             Run 'tiercel workers' and start them. For one that will not return, run 'tiercel workers remove WORKER'.
 
+      # A full quota (507) and an S3 call that Tiercel lacks (501) are no failures of the cluster.
       - alert: TiercelManyErrors
         expr: |
-          sum by (job) (rate(tiercel_http_requests_total{route=~"/api/.*|s3",status="5xx"}[5m]))
+          sum by (job) (
+            rate(tiercel_http_requests_total{route=~"/api/.*|s3",status="5xx"}[5m])
+            or -rate(tiercel_http_errors_total{code=~"quota_exceeded|NotImplemented"}[5m]))
           / sum by (job) (rate(tiercel_http_requests_total{route=~"/api/.*|s3"}[5m])) > 0.05
         for: 5m
         labels: {severity: critical}

@@ -80,6 +80,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="TiercelAllNodesDown"}', value: 1}
 
+  - name: two restarts of a node, then a third
+    interval: 1m
+    input_series:
+      - *up
+      - series: process_start_time_seconds{job="tiercel",instance="a"}
+        values: 1x3 2x3 stale 3x3 4
+    promql_expr_test:
+      - {expr: *firing, eval_time: 12m, exp_samples: []}
+      - expr: *firing
+        eval_time: 13m
+        exp_samples:
+          - {labels: '{alertname="TiercelNodeRestartsOften"}', value: 1}
+
   - name: three changes of master, then a fourth
     interval: 1m
     input_series:
@@ -152,6 +165,25 @@ tests:
         values: 0+100x30
     promql_expr_test:
       - {expr: *firing, eval_time: 12m, exp_samples: []}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TiercelManyErrors"}', value: 1}
+
+  - name: a full quota and unknown S3 calls wake nobody, and hide no failures
+    interval: 1m
+    input_series:
+      - *up
+      - series: tiercel_http_requests_total{route="/api/x",status="5xx",job="tiercel",instance="a"}
+        values: 0+50x30
+      - series: tiercel_http_errors_total{route="/api/x",code="quota_exceeded",job="tiercel",instance="a"}
+        values: 0+50x30
+      - series: tiercel_http_requests_total{route="s3",status="5xx",job="tiercel",instance="a"}
+        values: 0+50x10 570+70x20
+      - series: tiercel_http_errors_total{route="s3",code="NotImplemented",job="tiercel",instance="a"}
+        values: 0+50x30
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
       - expr: *firing
         eval_time: 20m
         exp_samples:

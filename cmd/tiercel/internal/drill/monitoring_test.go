@@ -167,7 +167,7 @@ func TestMonitoring_PanelsAndAlertsFollowAClusterThatIsHurt(t *testing.T) {
 	p.await("sum(up) == 3")
 	load := procs.StartLoad(f.Cluster, 1, 1)
 	// This cluster has no link, and no request has failed. The tests of httpapi cover those series.
-	absent := regexp.MustCompile(`tiercel_link_|5xx`).MatchString
+	absent := regexp.MustCompile(`tiercel_link_|5xx|quota_exceeded`).MatchString
 	selectors := regexp.MustCompile(`tiercel_\w+(\{.*?\})?`).FindAllString(strings.Join(alerts, " "), -1)
 	p.await(slices.DeleteFunc(slices.Concat(panels, selectors), absent)...)
 	p.await("count(tiercel_cluster_files) == 1", "tiercel_cluster_files > 0 and tiercel_node_is_master == 1",
