@@ -36,7 +36,7 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 	case id.SupersededBy != 0:
 		ctx.Runtime().Halt(superseded(id.SupersededBy, "another node"))
 		return
-	case id.ClusterID == "" && len(m.asked) == 0 && !m.cfg.Discovers:
+	case id.ClusterID == "" && len(m.asked) == 0 && len(m.cfg.Join) == 0 && !m.cfg.Discovers:
 		ctx.Runtime().Halt(model.Errorf(model.CodeInvalidArgument, "join", "this node was made to join a cluster and knows no node of it; name one with --join"))
 		return
 	}

@@ -44,6 +44,9 @@ func (m *Member) waitsFor(own string) string {
 	if len(m.answered) > 0 {
 		return "this node waits for a cluster, and so do all nodes that have answered; " + runInit
 	}
+	if len(m.asked) == 0 && !m.cfg.Discovers {
+		return "this node waits for a cluster, and --join names no other node; " + runInit
+	}
 	reason := fmt.Sprintf("this node waits for a cluster, and no node answers. "+
 		"Check that nodes run at %v, and that they can connect to %s", slices.Concat(m.asked, m.hints), own)
 	if slices.Contains(m.cfg.Join, own) {

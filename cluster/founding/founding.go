@@ -24,17 +24,17 @@ type Decision struct {
 // answered. The founder must have answered before the others were asked; otherwise it could have founded a cluster
 // with them and lost its disk in between.
 //
-// Errors: unavailable while a node does not answer, conflict if the nodes' settings differ, license_denied if the
-// cluster would refuse one of them.
-func Decide(addresses []string, replies []*messages.AskFoundingReply) (Decision, error) {
-	for _, r := range replies {
-		if r.GetClusterId() != "" {
-			return Decision{Cluster: r.ClusterId}, nil
-		}
+// own is the cluster of the node that asks, if it has one; that node need not be among the addresses.
+//
+// Errors: unavailable while a node does not answer, conflict if the nodes' clusters or settings differ, license_denied
+// if the cluster would refuse one of them.
+func Decide(own string, addresses []string, replies []*messages.AskFoundingReply) (Decision, error) {
+	if cluster, err := existing(own, replies); cluster != "" || err != nil {
+		return Decision{Cluster: cluster}, err
 	}
-	if len(addresses) < 2 {
-		return Decision{}, model.Errorf(model.CodeConflict, op, "--join must name at least two nodes, and the "+
-			"same ones on each of them; a single node founds its cluster when it first starts without --join")
+	if len(addresses) == 0 {
+		return Decision{}, model.Errorf(model.CodeConflict, op,
+			"this node has no --join; with --discovery, start one node with --found instead")
 	}
 	var silent []string
 	for i, r := range replies {
@@ -53,6 +53,23 @@ func Decide(addresses []string, replies []*messages.AskFoundingReply) (Decision,
 		return Decision{}, err
 	}
 	return Decision{Founder: replies[0].GetNode()}, nil
+}
+
+// existing returns the one cluster that the nodes belong to, or "" if all wait.
+func existing(own string, replies []*messages.AskFoundingReply) (string, error) {
+	cluster, holder := own, "this node"
+	for _, r := range replies {
+		if r.GetClusterId() != "" {
+			if cluster != "" && r.ClusterId != cluster {
+				return "", model.Errorf(model.CodeConflict, op, "%s belongs to cluster %s, but the node at %s to cluster %s, "+
+					"and they share no files. A node that first starts without --join founds a cluster of its own. "+
+					"Stop the node whose files you do not need and move its data directory away, or correct --join",
+					holder, cluster, r.Address, r.ClusterId)
+			}
+			cluster, holder = r.ClusterId, "the node at "+r.Address
+		}
+	}
+	return cluster, nil
 }
 
 // checkSettings returns an error unless an init at this node would choose the same founder.

@@ -43,17 +43,33 @@ func TestDecide_FoundsOnlyWhereNoClusterCanExist(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			addresses, r := waiting("c", "a", "b")
 			c.change(r)
-			got, err := Decide(addresses, r)
+			got, err := Decide("", addresses, r)
 			assert.Equal(t, c.want, got)
 			assert.Equal(t, c.code, model.CodeOf(err))
 		})
 	}
 }
 
-func TestDecide_TakesFromTwoNodesToAsManyAsAreLicensed(t *testing.T) {
+func TestDecide_TakesFromOneNodeToAsManyAsAreLicensed(t *testing.T) {
 	all := []string{"a", "b", "c", "d", "e", "f"}
-	for n, want := range []model.Code{0: model.CodeConflict, 1: model.CodeConflict, 6: model.CodeLicenseDenied} {
-		_, err := Decide(waiting(all[:n]...))
+	for n, want := range []model.Code{0: model.CodeConflict, 6: model.CodeLicenseDenied} {
+		addresses, r := waiting(all[:n]...)
+		_, err := Decide("", addresses, r)
 		assert.Equal(t, want, model.CodeOf(err), "%d nodes", n)
 	}
+}
+
+func TestDecide_ReportsNodesOfDifferentClusters(t *testing.T) {
+	addresses, r := waiting("a", "b", "c")
+	r[0].ClusterId, r[1] = "c-1", nil
+	got, err := Decide("c-1", addresses, r)
+	assert.NoError(t, err)
+	assert.Equal(t, Decision{Cluster: "c-1"}, got)
+
+	_, err = Decide("c-2", addresses, r)
+	assert.ErrorContains(t, err, "this node belongs to cluster c-2, but the node at a to cluster c-1")
+
+	r[2].ClusterId = "c-3"
+	_, err = Decide("", addresses, r)
+	assert.Equal(t, model.CodeConflict, model.CodeOf(err), "two clusters")
 }

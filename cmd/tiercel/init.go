@@ -22,7 +22,8 @@ command. Send it to any of them. It founds the cluster if every node of the list
 none belongs to a cluster, and their --license allows that many nodes.
 
 It is safe to repeat: if a node of the list belongs to a cluster, nothing changes and the
-exit status is 0. A node that starts without --join needs no init.`,
+exit status is 0. It fails if they belong to different clusters.
+A node that starts without --join needs no init.`,
 		Example: "  tiercel init\n  tiercel init --wait --server https://node-1.example:8880 --tls-ca ca.crt",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
@@ -35,6 +36,9 @@ exit status is 0. A node that starts without --join needs no init.`,
 			switch {
 			case err != nil || r.output == "json":
 				return a.orJSON(raw, err)
+			case f.Already && len(f.NotJoined) > 0:
+				fmt.Fprintf(a.stdout, "cluster %s exists already; not joined yet: %s (their logs say why)\n",
+					f.ClusterID, strings.Join(f.NotJoined, ", "))
 			case f.Already:
 				fmt.Fprintf(a.stdout, "cluster %s exists already; nothing was changed\n", f.ClusterID)
 			case len(f.NotJoined) > 0:

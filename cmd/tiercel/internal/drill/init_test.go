@@ -105,12 +105,33 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 	for _, n := range c.Nodes {
 		if n != founder {
 			require.NoError(t, n.Start())
-			var again api.Founding
-			require.NoError(t, c.Do(founder, "POST", "/cluster/init", nil, "", &again))
-			require.Equal(t, api.Founding{ClusterID: id, Already: true}, again)
+			awaitProbe(t, n, "/healthz", "ok")
 		}
 	}
+	require.Contains(t, tiercel(t, founder, "init", "--wait"), id+" exists already")
 	require.NoError(t, founder.WaitReady(procs.Patience))
-	require.Contains(t, tiercel(t, founder, "init"), id+" exists already")
 	requireFile(t, founder, "/models/a", "kept")
+}
+
+func TestInit_ReturnsWhenTheNodeServesWhetherItsClusterIsNewOrNot(t *testing.T) {
+	c, err := procs.StartWaiting(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 1})
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Kill() })
+	n := c.Nodes[0]
+	initThenReady := func() (f api.Founding) {
+		require.True(t, procs.Until(procs.Patience, func() bool {
+			f = api.Founding{}
+			return c.Do(n, "POST", "/cluster/init", nil, "", &f) == nil && len(f.NotJoined) == 0
+		}), c.Logs(40))
+		resp, err := http.Get(n.Server() + "/readyz")
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		require.Equal(t, http.StatusOK, resp.StatusCode)
+		return f
+	}
+	awaitProbe(t, n, "/readyz", "names no other node")
+	id := initThenReady().ClusterID
+	require.NoError(t, c.Stop())
+	require.NoError(t, n.Start())
+	require.Equal(t, api.Founding{ClusterID: id, Already: true}, initThenReady())
 }

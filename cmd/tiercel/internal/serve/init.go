@@ -15,25 +15,26 @@ import (
 
 const (
 	surveyTries  = 2                // a message is lost while the connection to its node is down
-	joinPatience = 15 * time.Second // for the nodes to join a new cluster
+	joinPatience = 15 * time.Second // for the nodes to join
 )
 
-// Init implements httpapi.Node.
+// Init implements httpapi.Node. It waits until this node serves and the nodes that answered have joined, also if the
+// cluster exists already: the caller's next command needs that.
 func (s *serving) Init(ctx context.Context) (api.Founding, error) {
-	if id := s.data.Dir.Identity().ClusterID; id != "" {
-		return api.Founding{ClusterID: string(id), Already: true}, nil
-	}
 	addresses := founding.Addresses(s.cfg.Join)
-	decision, err := founding.Decide(addresses, s.survey(ctx, addresses, ""))
+	replies := s.survey(ctx, addresses, "")
+	decision, err := founding.Decide(string(s.data.Dir.Identity().ClusterID), addresses, replies)
 	if err != nil {
 		return api.Founding{}, err
 	}
-	if decision.Cluster != "" {
-		return api.Founding{ClusterID: decision.Cluster, Already: true}, nil
+	out := api.Founding{ClusterID: decision.Cluster, Already: decision.Cluster != ""}
+	for _, r := range replies {
+		if r != nil && r.ClusterId == "" {
+			out.NotJoined = append(out.NotJoined, r.Address)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinPatience)
 	defer cancel()
-	out := api.Founding{NotJoined: addresses}
 	poll(ctx, func() bool {
 		for _, r := range s.survey(ctx, out.NotJoined, decision.Founder) {
 			if r.GetClusterId() != "" {
@@ -41,8 +42,11 @@ func (s *serving) Init(ctx context.Context) (api.Founding, error) {
 				out.NotJoined = slices.DeleteFunc(out.NotJoined, func(a string) bool { return a == r.Address })
 			}
 		}
-		return len(out.NotJoined) == 0
+		return len(out.NotJoined) == 0 && s.once.Load()
 	})
+	if own := s.node.Address(); !s.once.Load() && !slices.Contains(out.NotJoined, own) {
+		out.NotJoined = append(out.NotJoined, own)
+	}
 	if out.ClusterID == "" {
 		return out, model.Errorf(model.CodeUnavailable, "init",
 			"the node at %s has not confirmed that it founded the cluster; run 'tiercel init' again", addresses[0])
