@@ -1,13 +1,16 @@
 package test
 
 import (
+	"crypto/tls"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"helm.sh/helm/v4/pkg/chart/v2/lint"
@@ -31,6 +34,8 @@ serviceMonitor: {enabled: true, labels: {release: prometheus}}
 shutdownDelaySeconds: 600
 clusterDomain: k8s.example
 extraArgs: [--log-format=json]
+extraEnv: [{name: OTEL_EXPORTER_OTLP_HEADERS, valueFrom: {secretKeyRef: {name: tiercel-metrics, key: token}}}]
+podLabels: {team: storage}
 podAnnotations: {a: b}
 nodeSelector: {disk: fast}
 tolerations: [{key: storage, operator: Exists}]
@@ -110,11 +115,54 @@ func TestChart_APodMayWaitForInitOrCatchUpForAYear(t *testing.T) {
 	assert.NotContains(t, r.text, "helm.sh/hook")
 }
 
+func TestChart_PodsAddedToASingleOneJoinItAndFoundNothing(t *testing.T) {
+	r := render(t, "replicas: 1")
+	assert.Contains(t, r.text, "--join=tiercel-0.tiercel-nodes.tiercel.svc.cluster.local:8892\n")
+	assert.NotNil(t, r.job)
+}
+
+func TestChart_PodsGetTheirLabelsAnnotationsAndEnvironment(t *testing.T) {
+	r := render(t, everything)
+	for _, pod := range []core.PodTemplateSpec{r.set.Spec.Template, r.job.Spec.Template} {
+		assert.Equal(t, "storage", pod.Labels["team"])
+		assert.Equal(t, "b", pod.Annotations["a"])
+	}
+	assert.Contains(t, r.text, "name: OTEL_EXPORTER_OTLP_HEADERS")
+}
+
+func TestChart_TheMonitorGivesTheAlertsAJobForEachClusterAndTheQuotas(t *testing.T) {
+	e := render(t, everything).monitor.Spec.Endpoints[0]
+	assert.Equal(t, []string{"true"}, e.Params["tenants"])
+	require.Equal(t, "job", e.RelabelConfigs[0].TargetLabel)
+	assert.Equal(t, "tiercel/tiercel", *e.RelabelConfigs[0].Replacement)
+}
+
+func TestChart_TheGuideMakesRulesForTheOperator(t *testing.T) {
+	sh := exec.Command("sh", "-ec", commandsOfGuide(1)+"cat rules.yaml")
+	sh.Dir = t.TempDir()
+	require.NoError(t, os.Symlink(must(filepath.Abs("../..")), filepath.Join(sh.Dir, "deploy")))
+	var rules monitoring.PrometheusRule
+	_, _, err := strictDecoder(t).Decode(must(sh.Output()), nil, &rules)
+	require.NoError(t, err)
+	assert.Contains(t, fmt.Sprint(rules.Spec.Groups), "{{ $labels.instance }}")
+}
+
+func TestChart_TheCertificateOfTheGuideHasEveryNameOfTheServices(t *testing.T) {
+	s := makeSecrets(t)
+	cert := must(tls.X509KeyPair(s.read("tiercel-tls", "tls.crt"), s.read("tiercel-tls", "tls.key"))).Leaf
+	for _, domain := range []string{"", ".tiercel", ".tiercel.svc", ".tiercel.svc.cluster.local"} {
+		assert.NoError(t, cert.VerifyHostname("tiercel"+domain))
+		assert.NoError(t, cert.VerifyHostname("tiercel-s3"+domain))
+	}
+}
+
 func TestChart_RefusesBadValuesByName(t *testing.T) {
 	for values, want := range map[string]string{
 		`replica: 3`: "replica", `replicas: 0`: "replicas", `image: {name: ""}`: "image.name",
 		`secrets: {tls: ""}`: "tls", `secrets: {license: ""}`: "needs a licence", `persistence: {size: 100GB}`: "size",
 		`topology: {zoneAs: region}`: "zoneAs", `shutdownDelaySeconds: 601`: "shutdownDelaySeconds",
+		`serviceMonitor: {interval: 5m}`: "interval", `extraArgs: [--tls-client-auth=require]`: "probes",
+		`podLabels: {app.kubernetes.io/name: x}`: "app.kubernetes.io/name",
 	} {
 		_, err := template(values)
 		assert.ErrorContains(t, err, want, values)

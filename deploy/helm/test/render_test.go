@@ -21,6 +21,7 @@ import (
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/kubernetes/scheme"
 )
@@ -67,12 +68,16 @@ func template(values string) (map[string]string, error) {
 	return engine.Render(chart, all)
 }
 
+func strictDecoder(t *testing.T) runtime.Decoder {
+	require.NoError(t, monitoring.AddToScheme(scheme.Scheme))
+	return serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
+}
+
 // render renders the chart, and decodes it strictly into the types of Kubernetes.
 func render(t *testing.T, values string) *release {
 	files, err := template(values)
 	require.NoError(t, err)
-	require.NoError(t, monitoring.AddToScheme(scheme.Scheme))
-	decoder := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
+	decoder := strictDecoder(t)
 	r := &release{services: map[string]*core.Service{}}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		text := strings.TrimSpace(files[name])
@@ -116,10 +121,14 @@ printf %s "$token" > tiercel-metrics/token
 echo "secrets: []" > links/link-secrets.yaml
 `
 
+// commandsOfGuide returns a block of shell commands, counted from 0.
+func commandsOfGuide(block int) string {
+	return string(regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(must(os.ReadFile(guide)), -1)[block][1])
+}
+
 // makeSecrets runs the commands of the guide.
 func makeSecrets(t *testing.T) secrets {
-	commands := regexp.MustCompile("(?s)```sh\n(.*?)```").FindSubmatch(must(os.ReadFile(guide)))[1]
-	sh := exec.Command("sh", "-ec", fakeKubectl+string(commands)+optionalSecrets)
+	sh := exec.Command("sh", "-ec", fakeKubectl+commandsOfGuide(0)+optionalSecrets)
 	sh.Dir = t.TempDir()
 	sh.Env = []string{"PATH=" + filepath.Dir(must(filepath.Abs(program))) + ":" + os.Getenv("PATH")}
 	out, err := sh.CombinedOutput()

@@ -55,7 +55,11 @@ serviceMonitor:
   enabled: false
   # Key token: a read-only token of the cluster.
   tokenSecret: tiercel-metrics
+  # At most 1m: the alerts look back two minutes.
   interval: 30s
+  # Three series for each tenant. The alert about quotas needs them.
+  tenants: true
+  # Those by which your Prometheus selects monitors, often release: NAME.
   labels: {}
 
 # How long a pod serves on after SIGTERM, until services and load balancers have dropped it.
@@ -65,6 +69,8 @@ clusterDomain: cluster.local
 
 # More flags of 'tiercel server', such as --log-format=json.
 extraArgs: []
+# More environment variables of the nodes, such as OTEL_EXPORTER_OTLP_HEADERS from a secret.
+extraEnv: []
 
 # A node sizes its buffers by the memory limit.
 resources:
@@ -84,6 +90,8 @@ podSecurityContext:
   seccompProfile:
     type: RuntimeDefault
 
+# These also apply to the pod of the init job.
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

@@ -2,6 +2,12 @@
 metadata:
   labels: {{- include "tiercel.labels" . | nindent 4 }}
     app.kubernetes.io/component: init
+    {{- with .Values.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- with .Values.podAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   {{- include "tiercel.pod" . | nindent 2 }}
   restartPolicy: OnFailure
@@ -32,7 +38,7 @@ spec:
 The job is not a hook: with --wait, Helm runs hooks when the pods are ready, and the pods wait for this job.
 The pod of a job cannot be changed, so its hash is part of the name.
 */}}
-{{- if and .Values.init.enabled (gt (int .Values.replicas) 1) -}}
+{{- if .Values.init.enabled -}}
 apiVersion: batch/v1
 kind: Job
 metadata:

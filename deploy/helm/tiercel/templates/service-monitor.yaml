@@ -15,6 +15,7 @@ spec:
     - port: https
       scheme: https
       path: /metrics
+      params: {tenants: [{{ quote .Values.serviceMonitor.tenants }}]}
       interval: {{ .Values.serviceMonitor.interval }}
       authorization:
         credentials: {name: {{ quote .Values.serviceMonitor.tokenSecret }}, key: token}
@@ -22,7 +23,9 @@ spec:
         serverName: {{ include "tiercel.name" . }}-0.{{ include "tiercel.domain" . }}
         ca:
           secret: {name: {{ quote .Values.secrets.tls }}, key: ca.crt}
-      # The address of a pod changes with each restart.
       relabelings:
+        # The alerts take a job for a cluster. By default, releases in different namespaces would share one.
+        - {replacement: "{{ .Release.Namespace }}/{{ include "tiercel.name" . }}", targetLabel: job}
+        # The address of a pod changes with each restart.
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 {{- end }}

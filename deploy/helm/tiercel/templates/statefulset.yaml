@@ -1,5 +1,7 @@
-{{- $several := gt (int .Values.replicas) 1 }}
-{{- if and $several (not .Values.secrets.license) }}
+{{- if has "--tls-client-auth=require" .Values.extraArgs }}
+{{- fail "with --tls-client-auth=require no pod becomes ready: the probes of Kubernetes have no certificate" }}
+{{- end }}
+{{- if and (gt (int .Values.replicas) 1) (not .Values.secrets.license) }}
 {{- fail "more than one replica needs a licence; set secrets.license" }}
 {{- end -}}
 apiVersion: apps/v1
@@ -18,6 +20,9 @@ spec:
   template:
     metadata:
       labels: {{- include "tiercel.nodeLabels" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -51,9 +56,7 @@ spec:
             - --s3={{ .Values.s3.enabled | ternary "0.0.0.0:8890" "off" }}
             - --rpc=0.0.0.0:8892
             - --advertise=$(POD).{{ include "tiercel.domain" . }}:8892
-            {{- if $several }}
             - --join={{ include "tiercel.join" . }}
-            {{- end }}
             - --host={{ .Values.topology.onePodPerMachine | ternary "$(MACHINE)" "$(POD)" }}
             - --{{ .Values.topology.zoneAs }}=$(ZONE)
             - --shutdown-delay={{ .Values.shutdownDelaySeconds }}s
@@ -77,6 +80,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: https, containerPort: 8880}
             - {name: rpc, containerPort: 8892}
