@@ -71,7 +71,7 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 	node := dir.Identity()
 	switch {
 	case node.ClusterID == "":
-		return model.Errorf(model.CodeConflict, op, "this node has not been taken in by a cluster yet; there is nothing to take over")
+		return model.Errorf(model.CodeConflict, op, "this node has not joined a cluster yet; there is nothing to take over")
 	case node.SupersededBy != 0:
 		return model.Errorf(model.CodeConflict, op,
 			"generation %d of this cluster is there already, without this node. If it was recovered or restored, `tiercel recover --worker` keeps the volumes here; "+

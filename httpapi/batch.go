@@ -103,7 +103,7 @@ func (c *call) readBatch() (req batchRequest, err error) {
 		return req, err
 	}
 	if req.format, _, err = mime.ParseMediaType(string(c.h.contentType)); err != nil || req.format != typeTar && req.format != typeNDJSON && req.format != typeRecords {
-		return req, badHeader("the Content-Type %q is no format of batches; send %s, %s or %s", clip(string(c.h.contentType)), typeTar, typeNDJSON, typeRecords)
+		return req, badHeader("the Content-Type %q is not a batch format; send %s, %s or %s", clip(string(c.h.contentType)), typeTar, typeNDJSON, typeRecords)
 	}
 	if err = c.readPlainContent(); err != nil {
 		return req, err

@@ -35,7 +35,7 @@ func (c *call) readFiles() error {
 		_, err = strictQuery(c.query)
 	}
 	if err == nil && string(c.ctx.Request.Header.Protocol()) == "HTTP/1.0" {
-		err = badHeader("the archive has no length that is known before; speak HTTP/1.1")
+		err = badHeader("the archive length is not known in advance; use HTTP/1.1")
 	}
 	if err != nil {
 		return err

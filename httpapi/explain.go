@@ -155,7 +155,7 @@ func (c *call) whereIs(ctx context.Context, req explainRequest, cluster *message
 	case uint32(byTable) == row.Tier:
 		a.TierReason = reason
 	default:
-		a.TierReason = "it was given to the path where it was stored, or by an earlier table; a move and a change of the table leave it"
+		a.TierReason = "it comes from the file's original path or an earlier table; moves and table changes keep the tier"
 	}
 	for _, v := range stat.Volumes {
 		a.VolumeIDs = append(a.VolumeIDs, v.Id)

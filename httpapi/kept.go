@@ -48,7 +48,8 @@ func readKept(h *headers, meta map[string]string) (map[string]string, error) {
 		total += len(keptMark) + len(name) + len(value)
 	}
 	if len(meta) > model.MaxMetaEntries || total > model.MaxMetaBytes {
-		return nil, badHeader("the X-Meta headers and those that are kept with the file, such as Cache-Control, may be %d with %d bytes in all; these are %d with %d",
+		return nil, badHeader("the X-Meta headers and those that are kept with the file, such as Cache-Control, are "+
+			"limited to %d headers and %d bytes; the request has %d with %d",
 			model.MaxMetaEntries, model.MaxMetaBytes, len(meta), total)
 	}
 	return meta, nil

@@ -26,7 +26,7 @@ const (
 
 // insteadOfZero has hints for shares that must not be 0.
 var insteadOfZero = map[string]string{
-	"rebalance.spread": "; to have no rebalance start by itself set " + keyAutomatic + " to false",
+	"rebalance.spread": "; to turn off automatic rebalancing, set " + keyAutomatic + " to false",
 }
 
 // configTree is the configuration as a JSON document.

@@ -108,7 +108,7 @@ func checkTierSuffix(suffix string) string {
 	case strings.Contains(suffix, "/"):
 		return "a suffix is the end of a file name, without \"/\""
 	case model.CheckPrefix("/x"+suffix) != nil:
-		return "no file name ends so"
+		return "no file name can have this suffix"
 	}
 	return ""
 }

@@ -110,7 +110,7 @@ func (c *call) findUpload() (*upload, error) {
 	}
 	id := uploadID.FindStringSubmatch(c.uploadAsked())
 	if id == nil {
-		return nil, badTarget("%q is no upload id; GET /uploads lists them", clip(c.uploadAsked()))
+		return nil, badTarget("%q is not an upload id; GET /uploads lists them", clip(c.uploadAsked()))
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()

@@ -3505,43 +3505,43 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\xdd\x16\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\xc0\x16\n" +
 	"\bSettings\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x9e\x01\n" +
-	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04B_\xe2\xf4\x18[\n" +
-	"\x1bbackground_bytes_per_second\x12<Bytes a second of all background jobs together; 0: no limit.R\x18backgroundBytesPerSecond\x12\xdb\x01\n" +
-	" node_background_bytes_per_second\x18\x03 \x01(\x04B\x92\x01\xe2\xf4\x18\x8d\x01\n" +
-	" node_background_bytes_per_second\x12iBytes a second that one node takes in for jobs, and reads of a copy before another one goes; 0: no limit.R\x1cnodeBackgroundBytesPerSecond\x12\xaa\x01\n" +
-	"\x16scrub_bytes_per_second\x18\x04 \x01(\x04Bu\xe2\xf4\x18q\n" +
-	"\x16scrub_bytes_per_second\x12NBytes a second that one node reads to check its copies; 0: no scrub by itself.\x1a\a8388608R\x13scrubBytesPerSecond\x12\x99\x01\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
+	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
+	"\x1bbackground_bytes_per_second\x12?Bytes per second for all background jobs together; 0: no limit.R\x18backgroundBytesPerSecond\x12\xe5\x01\n" +
+	" node_background_bytes_per_second\x18\x03 \x01(\x04B\x9c\x01\xe2\xf4\x18\x97\x01\n" +
+	" node_background_bytes_per_second\x12sBytes per second that one node receives for jobs, or reads to verify a copy before another is deleted; 0: no limit.R\x1cnodeBackgroundBytesPerSecond\x12\xac\x01\n" +
+	"\x16scrub_bytes_per_second\x18\x04 \x01(\x04Bw\xe2\xf4\x18s\n" +
+	"\x16scrub_bytes_per_second\x12PBytes per second that one node reads to check its copies; 0: no automatic scrub.\x1a\a8388608R\x13scrubBytesPerSecond\x12\x99\x01\n" +
 	"\vweight_free\x18\x05 \x01(\x01Bx\xe2\xf4\x18t\n" +
 	"\x1fplacement.weights.free_capacity\x12LWeight of free capacity in the score of a worker. The four weights sum to 1.\x1a\x030.4R\n" +
 	"weightFree\x12|\n" +
 	"\vweight_disk\x18\x06 \x01(\x01B[\xe2\xf4\x18W\n" +
 	"\x1bplacement.weights.disk_type\x123Weight of a disk of the type that the tier prefers.\x1a\x030.3R\n" +
-	"weightDisk\x12e\n" +
-	"\vweight_load\x18\a \x01(\x01BD\xe2\xf4\x18@\n" +
-	"\x19placement.weights.io_load\x12\x1eWeight of a disk that is idle.\x1a\x030.2R\n" +
-	"weightLoad\x12n\n" +
-	"\x0eweight_latency\x18\b \x01(\x01BG\xe2\xf4\x18C\n" +
-	"\x19placement.weights.latency\x12!Weight of a network that is near.\x1a\x030.1R\rweightLatency\x12\xa1\x01\n" +
-	"\x0fwarn_used_share\x18\t \x01(\x01By\xe2\xf4\x18u\n" +
-	"\x14disk.warn_used_share\x12XUsed share of a disk from which on there is a warning; 0: none. The three shares ascend.\x1a\x030.8R\rwarnUsedShare\x12\x8b\x01\n" +
+	"weightDisk\x12_\n" +
+	"\vweight_load\x18\a \x01(\x01B>\xe2\xf4\x18:\n" +
+	"\x19placement.weights.io_load\x12\x18Weight of low disk load.\x1a\x030.2R\n" +
+	"weightLoad\x12k\n" +
+	"\x0eweight_latency\x18\b \x01(\x01BD\xe2\xf4\x18@\n" +
+	"\x19placement.weights.latency\x12\x1eWeight of low network latency.\x1a\x030.1R\rweightLatency\x12\xa4\x01\n" +
+	"\x0fwarn_used_share\x18\t \x01(\x01B|\xe2\xf4\x18x\n" +
+	"\x14disk.warn_used_share\x12[Used share of a disk at which the status shows a warning; 0: none. The three shares ascend.\x1a\x030.8R\rwarnUsedShare\x12\x8d\x01\n" +
 	"\x0ffull_used_share\x18\n" +
-	" \x01(\x01Bc\xe2\xf4\x18_\n" +
-	"\x14disk.full_used_share\x12BUsed share from which on a worker gets no new volumes; 0: at none.\x1a\x030.9R\rfullUsedShare\x12\xce\x01\n" +
-	"\x14read_only_used_share\x18\v \x01(\x01B\x9c\x01\xe2\xf4\x18\x97\x01\n" +
-	"\x19disk.read_only_used_share\x12tUsed share from which on a worker takes nothing new at all; 0: at none, and only the reserve of its disk stays free.\x1a\x040.97R\x11readOnlyUsedShare\x12\xaf\x01\n" +
-	"\x12compact_dead_share\x18\f \x01(\x01B\x80\x01\xe2\xf4\x18|\n" +
-	"\x15compaction.dead_share\x12^Share of a sealed volume that nothing names any more, from which on it is compacted; 0: never.\x1a\x030.3R\x10compactDeadShare\x12\x90\x01\n" +
+	" \x01(\x01Be\xe2\xf4\x18a\n" +
+	"\x14disk.full_used_share\x12DUsed share at which a worker stops getting new volumes; 0: no limit.\x1a\x030.9R\rfullUsedShare\x12\xca\x01\n" +
+	"\x14read_only_used_share\x18\v \x01(\x01B\x98\x01\xe2\xf4\x18\x93\x01\n" +
+	"\x19disk.read_only_used_share\x12pUsed share at which a worker stops accepting new data; 0: no limit, and only the reserve of its disk stays free.\x1a\x040.97R\x11readOnlyUsedShare\x12\x99\x01\n" +
+	"\x12compact_dead_share\x18\f \x01(\x01Bk\xe2\xf4\x18g\n" +
+	"\x15compaction.dead_share\x12IShare of deleted content at which a sealed volume is compacted; 0: never.\x1a\x030.3R\x10compactDeadShare\x12\x90\x01\n" +
 	"\x11merge_below_bytes\x18\r \x01(\x04Bd\xe2\xf4\x18`\n" +
 	"\x1ccompaction.merge_below_bytes\x126Sealed volumes smaller than this are merged; 0: never.\x1a\b67108864R\x0fmergeBelowBytes\x12\xbd\x01\n" +
 	"\x10rebalance_spread\x18\x0e \x01(\x01B\x91\x01\xe2\xf4\x18\x8c\x01\n" +
 	"\x10rebalance.spread\x12qDifference between the used shares of the fullest and the emptiest worker that is worth a rebalance; more than 0.\x1a\x030.1 \x01R\x0frebalanceSpread\x12\xb8\x01\n" +
 	"\x0eauto_rebalance\x18\x0f \x01(\bB\x90\x01\xe2\xf4\x18\x8b\x01\n" +
-	"\x13rebalance.automatic\x12\\Whether a rebalance starts by itself at that spread, where the licence has auto rebalancing.\x1a\x04true*\x10auto_rebalancingR\rautoRebalance\x12\xd5\x01\n" +
-	"\x13quota_counts_copies\x183 \x01(\bB\xa4\x01\xe2\xf4\x18\x9f\x01\n" +
-	"\x13quota.counts_copies\x12\x87\x01Whether a file counts its size times the copies that its tier wants when it is written, for its tenant's quota, and not its size alone.R\x11quotaCountsCopies\x12\xb6\x01\n" +
+	"\x13rebalance.automatic\x12\\Whether a rebalance starts by itself at that spread, where the licence has auto rebalancing.\x1a\x04true*\x10auto_rebalancingR\rautoRebalance\x12\xc7\x01\n" +
+	"\x13quota_counts_copies\x183 \x01(\bB\x96\x01\xe2\xf4\x18\x91\x01\n" +
+	"\x13quota.counts_copies\x12zWhether quotas count every copy: a file's size times the number of copies that its tier asks for when the file is written.R\x11quotaCountsCopies\x12\xb6\x01\n" +
 	"\fhold_version\x18Z \x01(\bB\x92\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x89\x01\n" +
 	"\fupgrade.hold\x12yWhether the cluster keeps its version though all nodes know a newer one, so that a node can go back to its older program.R\vholdVersion\x12\xc5\x01\n" +
 	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x90\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x87\x01\n" +

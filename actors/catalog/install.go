@@ -134,7 +134,7 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 			l.err = model.Errorf(model.CodeCorrupt, "install snapshot", "it is of term %d, not %d", l.meta.Term, ask.Term)
 		}
 		if l.err != nil {
-			log.Error("a snapshot that came from the master is not what it should be", "error", l.err)
+			log.Error("a snapshot from the master is invalid", "error", l.err)
 		}
 		return &installed{number: m.number, state: l}
 	})

@@ -33,7 +33,8 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 		return
 	}
 	if len(c.waiting) >= maxWaiting {
-		c.refuseFor(ctx, m, model.Errorf(model.CodeOverloaded, "lookup", "too many lookups wait for the catalog to catch up"))
+		c.refuseFor(ctx, m, model.Errorf(model.CodeOverloaded, "lookup",
+			"too many lookups are waiting for the catalog to catch up"))
 		return
 	}
 	c.waiting = append(c.waiting, waitingLookup{from: ctx.Sender(), ask: m})

@@ -167,7 +167,7 @@ func (c *Client) refreshMembers(ctx context.Context, volume uint64) (now held, t
 		c.holders.learn(r.Volumes, r.Away)
 		return c.holders.of(volume), true, nil
 	case r.Unchecked: // this node's catalog may be behind
-		return held{}, false, model.Errorf(model.CodeNoMaster, "read", "there is no master to say who holds volume %d", volume)
+		return held{}, false, model.Errorf(model.CodeNoMaster, "read", "there is no master to locate volume %d", volume)
 	}
 	c.holders.forget(volume)
 	return held{}, false, nil

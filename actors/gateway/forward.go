@@ -56,7 +56,8 @@ func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messa
 		f.deadline = now.Add(min(budget, questionPatience))
 	}
 	if len(g.forwards) >= maxForwards {
-		g.refuseForward(ctx, f, model.Errorf(model.CodeOverloaded, "ask the master", "%d questions are under way; try again", maxForwards))
+		g.refuseForward(ctx, f, model.Errorf(model.CodeOverloaded, "ask the master",
+			"%d requests to the master are in progress; try again", maxForwards))
 		return
 	}
 	g.nextID++
@@ -100,7 +101,7 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 		case f.sent != nil && (lost && f.kind.Effect == messages.RequestEffect_ONCE_ONLY || now.After(f.deadline) && f.kind.Effect != messages.RequestEffect_CHANGES_NOTHING):
 			delete(g.forwards, id)
 			g.refuseForward(ctx, f, model.Errorf(model.CodeOutcomeUnknown, "ask the master",
-				"the master did not answer, and may have done it; look how things stand before you repeat it"))
+				"the master did not answer, and may have done it; check the result before you repeat it"))
 			continue
 		case now.After(f.deadline) || f.sent == nil && !g.master.GetReady() && now.After(f.sendBy):
 			delete(g.forwards, id)

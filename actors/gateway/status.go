@@ -41,12 +41,14 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	if n := g.master.SilentWorkers; n > 0 {
 		degraded = true
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
-			"nothing is heard of %s; start them, or remove from the cluster what will not come back", namedOf(g.master.Silent, int(n))))
+			"no heartbeat from %s; start them, or remove them from the cluster if they are gone for good",
+			namedOf(g.master.Silent, int(n))))
 	}
 	if b := s.GetCluster().GetBrake(); b.GetEngaged() {
 		s.Warnings = append(s.Warnings, warning.StormBrake.Newf(
-			"the storm brake holds mass repair: %s; %d bytes would be copied. It lets go when they are back; "+
-				"if they are gone for good, release it ('tiercel workers release-brake')", b.Reason, b.WouldMoveBytes))
+			"the storm brake holds mass repair: %s; %d bytes would be copied. The brake is released when the workers "+
+				"return; if they are gone for good, release it ('tiercel workers "+
+				"release-brake')", b.Reason, b.WouldMoveBytes))
 	}
 	s.Warnings = append(s.Warnings, shortage.Of(s.Cluster, s.WorkerNodes, s.Workers)...)
 	degraded = degraded || shortage.Waits(s.Cluster, s.WorkerNodes, s.Workers)
@@ -64,7 +66,8 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		if len(c.FailingDisks) > 0 {
 			degraded = true
 			s.Warnings = append(s.Warnings, warning.DiskFailing.Newf(
-				"the disk of %s takes nothing new; if it does not recover, replace it: drain and remove the worker", strings.Join(c.FailingDisks, ", ")))
+				"the disk of %s accepts no new data; if it does not recover, replace it: drain and remove the worker",
+				strings.Join(c.FailingDisks, ", ")))
 		}
 		if len(c.SlowDisks) > 0 {
 			degraded = true
@@ -75,11 +78,13 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		}
 		if len(c.FullDisks) > 0 {
 			s.Warnings = append(s.Warnings, warning.DiskFull.Newf(
-				"the disk of %s is full up to its reserve or disk.read_only_used_share, and takes next to nothing new; reads and deletes go on: delete files, or add capacity or a worker", strings.Join(c.FullDisks, ", ")))
+				"the disk of %s is full up to its reserve or disk.read_only_used_share, and accepts almost no new "+
+					"data (reads and deletes still work); delete files, or add capacity or a "+
+					"worker", strings.Join(c.FullDisks, ", ")))
 		}
 		if len(c.BeyondWarning) > 0 {
 			s.Warnings = append(s.Warnings, warning.DiskFilling.Newf(
-				"the disk of %s is used beyond disk.warn_used_share; delete files, or add capacity or a worker", strings.Join(c.BeyondWarning, ", ")))
+				"the disk of %s is fuller than disk.warn_used_share; delete files, or add capacity or a worker", strings.Join(c.BeyondWarning, ", ")))
 		}
 	}
 	if s.State == "healthy" && allFull(s) {
@@ -131,9 +136,10 @@ func unreadable(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 		ids  []string
 		say  string
 	}{
-		{warning.ContentLost, lost, "part of volume %s is lost for good, with the disks that held it: 'tiercel replication files --state lost' names the files; delete them, or store them again"},
-		{warning.ContentStranded, stranded, "no copy of volume %s can be reached now: they are on workers that are away, and come back with them ('tiercel replication files --state stranded' names the files)"},
-		{warning.ContentDamaged, damaged, "every copy of volume %s is damaged: the compaction job moves what can be read of it, and names the files that cannot; delete them, or store them again"},
+		{warning.ContentLost, lost, "part of volume %s is lost for good, with the disks that held it: 'tiercel " +
+			"replication files --state lost' lists the affected files; delete them, or store them again"},
+		{warning.ContentStranded, stranded, "no copy of volume %s can be reached now; start the workers that hold the copies ('tiercel replication files --state stranded' lists the affected files)"},
+		{warning.ContentDamaged, damaged, "every copy of volume %s is damaged: the compaction job saves the readable files and lists the unreadable ones; delete those, or store them again"},
 	} {
 		if len(c.ids) > 0 {
 			out = append(out, c.kind.Newf(c.say, namedOf(c.ids[:min(len(c.ids), maxNamed)], len(c.ids))))

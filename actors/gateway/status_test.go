@@ -26,17 +26,17 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 
 	s = status(well, &messages.CapacityReport{AcceptsWrites: true, BeyondWarning: []string{"n-1", "n-2"}})
 	assert.Equal(t, "healthy", s.State)
-	assert.Equal(t, []string{"the disk of n-1, n-2 is used beyond disk.warn_used_share; delete files, or add capacity or a worker"}, warning.Texts(s.Warnings))
+	assert.Equal(t, []string{"the disk of n-1, n-2 is fuller than disk.warn_used_share; delete files, or add capacity or a worker"}, warning.Texts(s.Warnings))
 
 	s = status(well, &messages.CapacityReport{FailingDisks: []string{"n-3 (it hangs)"}})
 	assert.Equal(t, "degraded", s.State)
-	assert.Equal(t, []string{"the disk of n-3 (it hangs) takes nothing new; if it does not recover, replace it: drain and remove the worker"}, warning.Texts(s.Warnings))
+	assert.Equal(t, []string{"the disk of n-3 (it hangs) accepts no new data; if it does not recover, replace it: drain and remove the worker"}, warning.Texts(s.Warnings))
 
 	g := &Gateway{session: 1, master: &messages.MasterReady{Ready: true, Capacity: []*messages.CapacityReport{well}, Silent: []string{"n-4", "n-5"}, SilentWorkers: 7}}
 	s = &messages.ClusterStatusReply{Warnings: nil}
 	g.completeStatus(s)
 	assert.Equal(t, "degraded", s.State)
-	assert.Equal(t, []string{"nothing is heard of n-4, n-5 and 5 more; start them, or remove from the cluster what will not come back"}, warning.Texts(s.Warnings))
+	assert.Equal(t, []string{"no heartbeat from n-4, n-5 and 5 more; start them, or remove them from the cluster if they are gone for good"}, warning.Texts(s.Warnings))
 
 	member := func(node string, verified, damaged bool) *messages.VolumeMember {
 		return &messages.VolumeMember{Node: node, Verified: verified, Damaged: damaged, Job: 1}

@@ -159,7 +159,7 @@ func (m *Member) stranger(r *messages.GreetReply) bool {
 func (m *Member) refused(ctx *runtime.Context, r *messages.GreetReply, err error) {
 	if m.stranger(r) {
 		if !m.answered[r.Address] {
-			ctx.Log().Warn("a node of another cluster is at an address where one of this cluster was expected; it is left alone. Correct --join if it names that address",
+			ctx.Log().Warn("a node of another cluster is at an address where one of this cluster was expected; it is ignored. Correct --join if it names that address",
 				"address", r.Address, "its_cluster", r.ClusterId, "cluster", m.cfg.Identity().ClusterID)
 		}
 		m.answered[r.Address] = true

@@ -145,7 +145,7 @@ func (m *Member) keepInterval(ctx *runtime.Context, askedInterval time.Duration)
 		return
 	}
 	if askedInterval != m.cfg.HeartbeatInterval {
-		ctx.Log().Warn("the master uses another heartbeat_interval than this node is set to; this node follows the master. Set it alike on all nodes",
+		ctx.Log().Warn("the master has a different heartbeat_interval; this node follows the master. Set the same value on all nodes",
 			"master", askedInterval, "own", m.cfg.HeartbeatInterval)
 	}
 	m.askedInterval = askedInterval

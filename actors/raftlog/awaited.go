@@ -60,7 +60,7 @@ func (l *Log) awaitCommitted(ctx *runtime.Context) {
 	if a.on == "" {
 		a.on = l.nodesWithEntry(ctx)
 		a.reason = fmt.Sprintf("there is no master: the newest changes, up to entry %d of the log, are on none of the voters in contact, but probably on %s; start it. "+
-			"The cluster waits for it until %s. Then it goes on without these changes, and makes them again when the node comes back",
+			"The cluster waits for it until %s. Then it continues without these changes, and reapplies them when the node comes back",
 			l.history.floor.Index, a.on, ctx.Now().Add(l.awaitFor()).UTC().Format(time.RFC3339))
 	}
 	if a.waited += l.cfg.Tick; !a.over && a.waited < l.awaitFor() {

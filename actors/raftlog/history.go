@@ -264,7 +264,8 @@ func (l *Log) judge(ctx *runtime.Context, node string, own logconf.Own, w logcon
 		d.doubt, d.doubtUpTo = why, max(d.doubtUpTo, w.Confirmed, w.Remembered)
 	} else if d.doubt != "" && own.Last >= d.doubtUpTo {
 		d.doubt = ""
-		ctx.Log().Info("the log of this node is complete again; it gets a new Raft id as soon as the other voters are enough", "index", own.Last)
+		ctx.Log().Info("the log of this node is complete again; it gets a new Raft id as soon as enough other voters "+
+			"are available", "index", own.Last)
 	}
 }
 

@@ -89,7 +89,7 @@ func (l *Log) leaderlessReason(now time.Time) string {
 		case known:
 			missing = append(missing, string(node))
 		default:
-			missing = append(missing, fmt.Sprintf("one of which only the Raft id %x is known", id))
+			missing = append(missing, fmt.Sprintf("an unknown node with Raft id %x", id))
 		}
 	}
 	slices.Sort(missing)

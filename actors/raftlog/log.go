@@ -226,7 +226,8 @@ func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 	}
 	kind := raftpb.MessageType_MsgProp
 	if err := l.node.Step(&raftpb.Message{Type: &kind, From: &l.cfg.RaftID, Entries: entries}); err != nil {
-		ctx.Reply(dropped(m, model.Errorf(model.CodeOverloaded, "propose", "the log takes no more for now: %w", err)))
+		ctx.Reply(dropped(m, model.Errorf(model.CodeOverloaded, "propose",
+			"the log accepts no commands at the moment: %w", err)))
 		return
 	}
 	l.advanceAll(ctx)

@@ -59,7 +59,7 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	// For people who read the log.
 	change.Context = []byte(m.Cause)
 	if err := l.node.ProposeConfChange(change); err != nil {
-		return model.Errorf(model.CodeOverloaded, "change voters", "the log takes no more for now: %w", err)
+		return model.Errorf(model.CodeOverloaded, "change voters", "the log accepts no commands at the moment: %w", err)
 	}
 	last, err := l.storage.LastIndex()
 	if err != nil {

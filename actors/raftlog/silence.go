@@ -137,7 +137,7 @@ func (l *Log) checkContact(ctx *runtime.Context) {
 	}
 	l.silence.cutOff = cutOff
 	if cutOff {
-		ctx.Log().Warn("this master hears no quorum of the voters any more and stops serving")
+		ctx.Log().Warn("this master has lost contact with a majority of the voters and stops serving")
 		l.dropReads(ctx)
 	}
 	l.announce(ctx)

@@ -137,7 +137,7 @@ func (l *Log) installFailed(ctx *runtime.Context, err error) {
 		return
 	}
 	l.install = nil
-	ctx.Log().Warn("a snapshot of the master could not be installed; another is asked for", "error", err)
+	ctx.Log().Warn("a snapshot of the master could not be installed; requesting another", "error", err)
 	ctx.Send(ctx.Runtime().Peer(l.peers.nodes[in.m.GetFrom()], l.cfg.Path), &messages.SnapshotRefused{
 		From: l.cfg.RaftID, Index: in.m.GetSnapshot().GetMetadata().GetIndex(), Error: messages.FromError(err),
 	})

@@ -74,7 +74,8 @@ func (s *sources) addExport(from Dir) error {
 		case err == io.EOF:
 			return nil
 		case err != nil:
-			return model.Errorf(model.CodeCorrupt, op, "%s is no export of `tiercel recover`, or is cut off: %w", from.Name, err)
+			return model.Errorf(model.CodeCorrupt, op, "%s is not an export of `tiercel recover`, or is cut off: %w",
+				from.Name, err)
 		}
 		if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {
 			s.items[item] = append(s.items[item], place{file: f, at: volume.Placed{Offset: at.offset, BodyBytes: uint64(head.Size)}})

@@ -40,13 +40,13 @@ func (s *sources) refuseIntact(worker bool) error {
 	case worker && len(left) > 0:
 		return model.Errorf(model.CodeConflict, op,
 			"the log of %s can be read to its end, and this node has not heard of a cluster without it: start it as it is. If the cluster was recovered or restored elsewhere, "+
-				"or the log is known not to be whole (an older copy, or a start that says so), --discard-log sets it aside", left[0].name)
+				"or the log is incomplete (it is an older copy, or the node says so at startup), --discard-log sets it aside", left[0].name)
 	case worker || len(logs) == 0:
 		return nil
 	case len(left) == 0:
 		return model.Errorf(model.CodeConflict, op,
-			"the log of %s is intact, and generation %d of its cluster is there already: `tiercel recover --worker` keeps the volumes and lets this node join that; "+
-				"--discard-log recovers all the same, as a generation above it", logs[0].name, logs[0].node.SupersededBy)
+			"the log of %s is intact, and generation %d of its cluster already exists: `tiercel recover --worker` keeps the volumes and lets this node join it; "+
+				"--discard-log recovers anyway, as a higher generation", logs[0].name, logs[0].node.SupersededBy)
 	}
 	return refuseRecovery(left)
 }
@@ -61,7 +61,7 @@ func refuseRecovery(logs []intact) error {
 	if s.Majority {
 		return model.Errorf(model.CodeConflict, op,
 			"there is nothing to recover: %s intact, and with that %d of %d voters, enough for a majority. Start these nodes as before: "+
-				"the cluster goes on with all that it had. --discard-log recovers all the same, and would only know what was journaled",
+				"the cluster continues with all its data. --discard-log recovers anyway, but only from the journal",
 			logsOf(logs), s.Voting, s.Voters)
 	}
 	best := logs[s.Furthest]

@@ -38,9 +38,10 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 	}
 	if lost != "" {
 		return nil, model.Errorf(model.CodeConflict, op,
-			"there is no log here to go on with: %s. If the cluster goes on without this node, `tiercel recover --worker` keeps its volumes, and a start with --join takes it back in. "+
-				"If not, take over on another voter, or on the standby (role learner in `tiercel workers`), whose log is there; "+
-				"if all of them lost theirs, `tiercel recover` makes the catalog again from the volumes", lost)
+			"there is no log here to go on with: %s. If the cluster goes on without this node, `tiercel recover "+
+				"--worker` keeps its volumes, and a start with --join rejoins the cluster. If not, take over on "+
+				"another voter, or on the standby (role learner in `tiercel workers`), whose log is there; if all of "+
+				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", lost)
 	}
 	end, snapshot, err := newestConf(op, fs)
 	if err != nil {
@@ -94,7 +95,7 @@ func newestConf(op string, fs vfs.FS) (*LogEnd, uint64, error) {
 	}
 	return nil, 0, model.Errorf(model.CodeConflict, op,
 		"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in `tiercel workers`) or on a voter. "+
-			"Where the cluster goes on without this node, `tiercel recover --worker` keeps its volumes")
+			"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
 }
 
 func (e *LogEnd) note(entry *wal.Entry) {

@@ -75,8 +75,9 @@ func AsWorker(opt Options) (_ *Report, err error) {
 	for _, d := range s.dirs {
 		out := DirReport{Name: d.name, Node: d.id, Volumes: len(d.states)}
 		if d.node.SupersededBy == 0 {
-			report.note("%s has not heard that its cluster was recovered or restored elsewhere. A cluster that goes on as it was takes it in, too, with its volumes: "+
-				"there it learns and votes again under its new Raft id, and the old one is replaced", d.name)
+			report.note("%s has not heard that its cluster was recovered or restored elsewhere. It can also rejoin "+
+				"the original cluster with its volumes: it catches up and votes again under its new Raft id, which "+
+				"replaces the old one", d.name)
 		}
 		if opt.Apply {
 			if out.Aside, err = d.setLogAside(d.node.Generation, d.gaveUp()); err != nil {

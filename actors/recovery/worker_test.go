@@ -27,7 +27,7 @@ func TestAsWorker_SaysWhatHappenedAndThatAClusterThatGoesOnTakesItIn(t *testing.
 	report, err := AsWorker(Options{Dirs: []Dir{{Name: "/srv/a", FS: fs}}, Random: entropy(8), Apply: true})
 	require.NoError(t, err)
 	require.Len(t, report.Notes, 1)
-	assert.Contains(t, report.Notes[0], "A cluster that goes on as it was takes it in, too, with its volumes")
+	assert.Contains(t, report.Notes[0], "It can also rejoin the original cluster with its volumes")
 	reason, err := fs.OpenReadOnly(report.Dirs[0].Aside + "/reason.txt")
 	require.NoError(t, err)
 	size, err := reason.Size()

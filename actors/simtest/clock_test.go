@@ -95,7 +95,7 @@ func TestStory_TheStatusNamesTheNodeWhoseClockIsWrong(t *testing.T) {
 	require.Empty(t, warnings())
 	for _, h := range p.story.hosts { // the master among them
 		h.node.SetWallClock(-2 * time.Hour)
-		assert.Contains(t, warnings(), "the clock of "+string(h.name)+" is 2 hours behind most others: set it right on that machine")
+		assert.Contains(t, warnings(), "the clock of "+string(h.name)+" is 2 hours behind most others: correct it on that machine")
 		h.node.SetWallClock(0)
 	}
 	assert.Empty(t, warnings())

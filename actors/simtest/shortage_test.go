@@ -116,7 +116,7 @@ func TestStory_AWorkerThatFallsSilentIsNamedUntilItIsBack(t *testing.T) {
 	gone.turnOff(false)
 	named := func() bool {
 		s = p.status()
-		return strings.Contains(strings.Join(warning.Texts(s.Warnings), "\n"), "nothing is heard of "+string(gone.name)+"; start them")
+		return strings.Contains(strings.Join(warning.Texts(s.Warnings), "\n"), "no heartbeat from "+string(gone.name)+"; start them")
 	}
 	require.True(t, p.story.world.RunUntil(named, time.Minute))
 	assert.Equal(t, "degraded", s.State)

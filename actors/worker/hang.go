@@ -103,7 +103,7 @@ func (w *Worker) diskHangs(ctx *runtime.Context) {
 	}
 	if d.failing == "" {
 		d.failing = fmt.Sprintf("it has not answered since %s", ctx.Now().UTC().Format(time.RFC3339))
-		ctx.Log().Error("the disk does not answer; it takes nothing new until it does")
+		ctx.Log().Error("the disk does not answer; it accepts no new data until it does")
 	}
 	d.probing = true
 	fs := ctx.Runtime().FS()

@@ -61,7 +61,8 @@ func (w *Worker) onRaised(ctx *runtime.Context, m *raised) {
 	orders := w.orders
 	w.orders = nil
 	if m.err != nil {
-		ctx.Log().Error("a new master's epoch cannot be made durable, so it is not obeyed yet", "epoch", m.epoch.String(), "error", m.err)
+		ctx.Log().Error("a new master's epoch cannot be made durable, so its commands are not accepted yet",
+			"epoch", m.epoch.String(), "error", m.err)
 		for _, o := range orders {
 			w.refuse(ctx, o, m.err)
 		}

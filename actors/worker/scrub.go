@@ -294,7 +294,7 @@ func (w *Worker) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 			c.job.damaged++
 		}
 		ctx.Meters().FailedScrubs.Inc()
-		ctx.Log().Error("a copy is damaged; it is made anew from an intact one, where there is one", "volume", c.volume, "cause", m.cause)
+		ctx.Log().Error("a copy is damaged; it is replaced from an intact copy, if one exists", "volume", c.volume, "cause", m.cause)
 		if state, here := w.cfg.Volumes.State(model.VolumeID(c.volume)); here {
 			w.announceDamage(ctx, []volume.State{state})
 		}

@@ -48,7 +48,7 @@ func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progre
 	made.Generation, _ = strconv.ParseUint(resp.Header.Get("X-Backup-Generation"), 10, 64)
 	made.ClusterID = resp.Header.Get("X-Cluster-ID")
 	if made.Index == 0 || resp.ContentLength <= 0 {
-		return model.Errorf(model.CodeInternal, k.op, "the answer is no backup; is this a Tiercel server?")
+		return model.Errorf(model.CodeInternal, k.op, "the answer is not a backup; is this a Tiercel server?")
 	}
 	buf := make([]byte, copyBufferBytes)
 	for {

@@ -143,7 +143,8 @@ func checkToken(token string, words *strings.Replacer) error {
 	for i := range len(token) {
 		if token[i] <= ' ' || token[i] > '~' {
 			return model.Errorf(model.CodeInvalidArgument, "read the token", words.Replace(
-				"character %d of Options.Token can be in no token; give it as 'tiercel token create' printed it, on one line and without quotes"), i+1)
+				"character %d of Options.Token is not allowed in a token; give it as 'tiercel token create' printed "+
+					"it, on one line and without quotes"), i+1)
 		}
 	}
 	return nil

@@ -115,13 +115,15 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) error {
 			"replace it on that node ('tiercel certs node --help'), or set this machine's clock", server, invalid.Detail)
 	case errors.As(err, &certificate):
 		f.again, f.ambiguous, f.unfit = false, false, true
-		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate of %s is not trusted; name the authority it is of in Options.Authorities: %w", server, certificate.Err)
+		f.err = c.errorf(model.CodeUnauthenticated, op,
+			"the certificate of %s is not trusted; name its certificate authority in Options.Authorities: %w",
+			server, certificate.Err)
 	case strings.Contains(err.Error(), "remote error: tls: "):
 		f.again, f.ambiguous, f.unfit = false, false, true
-		f.err = c.errorf(model.CodeUnauthenticated, op, "%s refuses this client's certificate, or that it shows none: %w; see Options.Certificate, and whether this is the port for clients (--http)", server, rootCause(err))
+		f.err = c.errorf(model.CodeUnauthenticated, op, "%s refuses this client's certificate, or requires one: %w; see Options.Certificate, and whether this is the port for clients (--http)", server, rootCause(err))
 	case strings.Contains(err.Error(), "malformed HTTP"):
 		f.again, f.ambiguous, f.unfit = false, false, true
-		f.err = c.errorf(model.CodeInvalidArgument, op, "what answers at %s speaks another protocol; a node has two ports, and clients use that of --http", server)
+		f.err = c.errorf(model.CodeInvalidArgument, op, "the server at %s speaks another protocol; a node has two ports, and clients use that of --http", server)
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		f.again, f.ambiguous, f.unfit = false, false, true
 		f.err = c.errorf(model.CodeInvalidArgument, op, "%s does not speak TLS; use http://", server)

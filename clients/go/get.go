@@ -216,7 +216,7 @@ func (d *download) verify() error {
 	got := encodeChecksum(d.at.CRC)
 	switch {
 	case d.at.Bytes != d.info.SizeBytes:
-		return model.Errorf(model.CodeCorrupt, d.op, "%d bytes came of a file of %d", d.at.Bytes, d.info.SizeBytes)
+		return model.Errorf(model.CodeCorrupt, d.op, "received %d of %d bytes", d.at.Bytes, d.info.SizeBytes)
 	case d.info.ChecksumCRC32C == "":
 		return model.Errorf(model.CodeCorrupt, d.op, "the server sent no X-Checksum-Crc32c, so the content cannot be verified")
 	case d.info.ChecksumCRC32C != got:

@@ -73,7 +73,7 @@ func CheckName(name string) error {
 // all admin routes concern the whole cluster (httpapi/routes.go).
 func (e *Entry) Remark() string {
 	if e.Role == model.RoleAdmin && !e.Cluster {
-		return "bound to a tenant, an admin may do what read-write may and no more; what manages the cluster is for admins bound to it"
+		return "an admin bound to a tenant has only read-write rights; only an admin bound to the cluster can manage it"
 	}
 	return ""
 }

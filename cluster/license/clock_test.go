@@ -195,7 +195,7 @@ func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 	assert.EqualValues(t, 1, after.MaxWorkers)
 	require.Len(t, after.Warnings, 4, "%v", after.Warnings)
 	assert.Contains(t, after.Warnings[0].Text, "expired on 1970-04-11T00:00:00Z: the cluster works at the level free. Reads, deletes, repair, drain")
-	assert.Contains(t, after.Warnings[1].Text, "5 data workers are there and the licence level free allows 1: they stay")
+	assert.Contains(t, after.Warnings[1].Text, "the cluster has 5 data workers and the licence level free allows 1: they stay")
 	assert.Contains(t, after.Warnings[2].Text, "new volumes of tier 1 have one copy")
 	assert.Contains(t, after.Warnings[3].Text, "new volumes of tier 2 have one copy")
 

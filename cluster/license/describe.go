@@ -69,17 +69,20 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 		left, behind := ends.Sub(now), time.UnixMilli(row.SeenUnixMs).Sub(now)
 		if behind >= wrongBy {
 			out = append(out, warning.ClockWrong.Newf(
-				"the clock of this node is %s behind the time that the licence %s counts by: it is behind, or clocks were ahead before. "+
-					"Set it right ('timedatectl' shows whether NTP does)", span(behind), row.Id))
+				"the clock of this node is %s behind the time that the licence %s counts by: either this clock is "+
+					"slow, or other clocks were ahead earlier. Correct it ('timedatectl' shows the NTP "+
+					"status)", span(behind), row.Id))
 		}
 		switch {
 		case row.Expired:
 			out = append(out, warning.LicenseExpired.Newf(
-				"the licence %s (%s) expired on %s: the cluster works at the level free. Reads, deletes, repair, drain and the "+
-					"workers that are there go on; install a new one with `tiercel license install`", row.Id, row.Level, ends.Format(time.RFC3339)))
+				"the licence %s (%s) expired on %s: the cluster works at the level free. Reads, deletes, repair, "+
+					"drain and the existing workers keep working; install a new one with `tiercel license "+
+					"install`", row.Id, row.Level, ends.Format(time.RFC3339)))
 		case left <= 0:
 			out = append(out, warning.ClockWrong.Newf(
-				"by the clock of this node the licence %s ended on %s, by most clocks of the cluster it has not: set its clock right ('timedatectl' shows whether NTP does)",
+				"by the clock of this node the licence %s ended on %s, but most clocks of the cluster disagree: "+
+					"correct this node's clock ('timedatectl' shows the NTP status)",
 				row.Id, ends.Format(time.RFC3339)))
 		case left <= WarnBefore:
 			out = append(out, warning.LicenseExpiring.Newf(
@@ -89,12 +92,13 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 	}
 	if most := g.MaxWorkers(); most > 0 && uint64(workers) > most {
 		out = append(out, warning.LicenseLimits.Newf(
-			"%d data workers are there and the licence level %s allows %d: they stay, and no other is taken in", workers, g.level, most))
+			"the cluster has %d data workers and the licence level %s allows %d: they stay, and no new worker can join",
+			workers, g.level, most))
 	}
 	for _, t := range model.Tiers[:2] { // tier 3 has one copy anyway
 		if d := g.DenyCopies(t); d != nil && workers > 1 {
 			out = append(out, warning.LicenseLimits.Newf(
-				"new volumes of tier %d have one copy, and nobody can ask for the tier by name: %s. Volumes that are open go on with the copies they have", t, Sentence(d.facts)))
+				"new volumes of tier %d have one copy, and requests cannot name this tier: %s. Open volumes keep their copies", t, Sentence(d.facts)))
 		}
 	}
 	return out

@@ -65,8 +65,9 @@ func (g Grant) labelWarnings(nodes []string, rows []*messages.WorkerRow) (out []
 			}
 		}
 		out = append(out, warning.LicenseLimits.Newf(
-			"started with --dc %s and kept in datacenter %s: %s. %s is not part of the licence level %s, so a label counts when all workers have it. "+
-				"If %s is right, start the others with it, too (%s), or remove those that are gone; if it is not, start these with the one they had",
+			"started with --dc %s and kept in datacenter %s: %s. %s is not part of the licence level %s, so a new "+
+				"label applies only when all workers have it. If %s is right, start the others with it, too (%s), or "+
+				"remove those that are gone; if it is not, start these workers with their previous label",
 			label, named(stay), named(waiting), CrossDC.Title(), g.level, label, named(others)))
 	}
 	return out

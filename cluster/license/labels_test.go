@@ -50,8 +50,8 @@ func TestDescribeIn_WarnsOfLabelsThatWaitAndSaysWhatToDo(t *testing.T) {
 	}
 	info := DescribeIn(row, nodes, rows, time.UnixMilli(0))
 	require.Len(t, info.Warnings, 1)
-	assert.Equal(t, "started with --dc east and kept in datacenter esat: n-2 and n-3. cross-datacenter replication is not part of the licence level professional, so a label counts when all workers have it. "+
-		"If east is right, start the others with it, too (n-1), or remove those that are gone; if it is not, start these with the one they had", info.Warnings[0].Text)
+	assert.Equal(t, "started with --dc east and kept in datacenter esat: n-2 and n-3. cross-datacenter replication is not part of the licence level professional, so a new label applies only when all workers have it. "+
+		"If east is right, start the others with it, too (n-1), or remove those that are gone; if it is not, start these workers with their previous label", info.Warnings[0].Text)
 	assert.EqualValues(t, 3, info.Workers)
 	for i := range 20 {
 		nodes, rows = append(nodes, fmt.Sprintf("m-%02d", i)), append(rows, labelled("esat", "west"))

@@ -86,7 +86,7 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
 	c := newCLI(t)
 	file := filepath.Join(t.TempDir(), "tokens.yaml")
-	const says = "tiercel: note: boss: bound to a tenant, an admin may do what read-write may and no more"
+	const says = "tiercel: note: boss: an admin bound to a tenant has only read-write rights"
 	o := c.run("token", "create", "--file", file, "--name", "boss", "--role", "admin", "--tenant", "acme")
 	require.Equal(t, exitDone, o.status, o.stderr)
 	assert.Contains(t, o.stderr, says)
@@ -159,7 +159,7 @@ func TestVerbs_SendTheTokenAndTheFlagWinsOverTheEnvironment(t *testing.T) {
 	for _, impossible := range []string{"ab\ncd", "a b", "a\x00b", "tiercel_ä"} {
 		o := c.run("status", "--token", impossible)
 		assert.Equal(t, exitUsage, o.status, "%q: %s", impossible, o.stderr)
-		assert.Contains(t, o.stderr, "can be in no token")
+		assert.Contains(t, o.stderr, "is not allowed in a token")
 	}
 	assert.Equal(t, []string{"", "Bearer from-environment", "Bearer from-flag"}, sent, "once each: who is not let in does not ask again")
 }

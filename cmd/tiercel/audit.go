@@ -57,7 +57,7 @@ follow a log use tail -F on its files. Lines that cannot be read are left out an
 		RunE: func(c *command, files []string) error {
 			err := checkOutput(output)
 			if err == nil && o.most < 0 {
-				err = &usageError{err: fmt.Errorf("--limit %d is less than nothing", o.most)}
+				err = &usageError{err: fmt.Errorf("--limit %d must not be negative", o.most)}
 			}
 			if err != nil {
 				return err

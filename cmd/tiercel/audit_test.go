@@ -51,7 +51,7 @@ func TestAudit_ShowsTheNewestLinesLastAndWhatIsWrongWithTheLog(t *testing.T) {
 	assert.Equal(t, 1+1, strings.Count(c.must("audit", "--data-dir", dir, "--action", "RELOAD"), "\n"))
 	assert.Equal(t, 1+2, strings.Count(c.must("audit", filepath.Join(dir, "audit", "refused.log"), "--outcome", "unauthenticated"), "\n"))
 	for line, want := range map[string]string{
-		"--since soon": "nor how long ago", "--since -1h": "nor how long ago", "--limit -1": "less than nothing", "--output xml": "neither table nor json",
+		"--since soon": "nor how long ago", "--since -1h": "nor how long ago", "--limit -1": "must not be negative", "--output xml": "neither table nor json",
 	} {
 		o := c.run(append([]string{"audit", "--data-dir", dir}, strings.Fields(line)...)...)
 		assert.Equal(t, exitUsage, o.status, line)

@@ -60,7 +60,8 @@ func (a *app) backup(c *command, conn *tiercel.Client, target string) (made tier
 	dir := filepath.Dir(target)
 	f, err := os.CreateTemp(dir, "."+filepath.Base(target)+".*.partial")
 	if err != nil {
-		return made, model.Errorf(model.CodeUnavailable, op, "nothing can be written beside %s: %w", target, err)
+		return made, model.Errorf(model.CodeUnavailable, op, "cannot create a file in the directory of %s: %w",
+			target, err)
 	}
 	defer func() {
 		if err != nil {
@@ -83,13 +84,14 @@ func (a *app) backup(c *command, conn *tiercel.Client, target string) (made tier
 	}
 	meta, err := snapshot.LoadFile(fs, filepath.Base(f.Name()), func([]kv.Pair) error { return nil })
 	if err == nil && meta.Index != made.Index {
-		err = model.Errorf(model.CodeCorrupt, op, "what came is of log index %d, not %d", meta.Index, made.Index)
+		err = model.Errorf(model.CodeCorrupt, op, "the received backup is at log index %d, not %d",
+			meta.Index, made.Index)
 	}
 	if err != nil {
 		return made, err
 	}
 	if err := fs.Rename(filepath.Base(f.Name()), filepath.Base(target)); err != nil {
-		return made, model.Errorf(model.CodeUnavailable, op, "%s cannot be given its name: %w", target, err)
+		return made, model.Errorf(model.CodeUnavailable, op, "cannot rename the temporary file to %s: %w", target, err)
 	}
 	return made, fs.SyncDir(".")
 }

@@ -104,7 +104,7 @@ func benchWorkloads(_ *command, args []string) error {
 			if near := config.Nearest(arg, known); near != "" {
 				hint = "did you mean " + near + "?"
 			}
-			return fmt.Errorf("%q is no workload; %s", arg, hint)
+			return fmt.Errorf("%q is not a workload; %s", arg, hint)
 		}
 	}
 	return nil
@@ -132,7 +132,7 @@ func (f *benchFlags) options(c *command) (load.Options, error) {
 	case given("duration") && given("requests"):
 		return wrong("only one of --duration and --requests can end a workload")
 	case f.duration <= 0:
-		return wrong("--duration %s must be more than nothing", f.duration)
+		return wrong("--duration %s must be greater than zero", f.duration)
 	case given("requests") && f.requests < 1:
 		return wrong("--requests %d must be at least 1", f.requests)
 	case given("files") && f.files < 1:
@@ -163,7 +163,7 @@ func (f *benchFlags) directory() (string, error) {
 	if err := model.CheckPath(dir + strings.Repeat("f", 24)); err != nil {
 		var e *model.Error
 		if errors.As(err, &e) {
-			return "", &usageError{err: fmt.Errorf("--prefix %q is no directory: %s", f.prefix, e.Message)}
+			return "", &usageError{err: fmt.Errorf("--prefix %q is not a directory: %s", f.prefix, e.Message)}
 		}
 		return "", err
 	}

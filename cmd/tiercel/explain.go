@@ -61,7 +61,8 @@ of the tier takes writes.`,
 				return conn.Explain(ctx, args[0], bytes, tier, from)
 			})
 			if from != "" && err != nil && strings.Contains(tiercel.Message(err), fmt.Sprintf("worker %q", from)) {
-				return &usageError{err: fmt.Errorf("--from %q is no worker of this cluster; 'tiercel workers' lists them", from)}
+				return &usageError{err: fmt.Errorf(
+					"--from %q is not a worker of this cluster; 'tiercel workers' lists them", from)}
 			}
 			if err != nil || r.output == "json" {
 				return a.orJSON(raw, err)
@@ -150,7 +151,7 @@ func (e *explanation) printOpen(out io.Writer) {
 	if len(places) > 0 {
 		what := "a write goes now to one of"
 		if len(e.Workers) > 0 && !slices.ContainsFunc(e.Workers, func(k api.ScoredWorker) bool { return k.Place != nil }) {
-			what = "no worker can take it as the table says; open are"
+			what = "no worker can take it as the tier requires; the open volumes are"
 		}
 		fmt.Fprintln(out, "\n"+what)
 	}

@@ -25,7 +25,7 @@ func (e *usageError) Error() string { return e.err.Error() }
 func (e *usageError) Unwrap() error { return e.err }
 
 // errReported ends a verb with status 1 after it has printed the reason itself.
-var errReported error = model.Errorf(model.CodeInternal, "", "not all is well; what is printed on standard output says more")
+var errReported error = model.Errorf(model.CodeInternal, "", "problems were found; see standard output")
 
 // reported returns an errReported that carries a code and a message for JSON output.
 func reported(code model.Code, format string, args ...any) error {

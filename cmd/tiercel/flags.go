@@ -95,7 +95,7 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 		return tiercel.Options{}, &usageError{err: fmt.Errorf("--tenant chooses whose files are meant, and '%s' is not about the files of one tenant; leave it out%s", c.CommandPath(), tenantElsewhere(c))}
 	}
 	if r.timeout <= 0 {
-		return tiercel.Options{}, &usageError{err: fmt.Errorf("--timeout %s must be more than nothing", r.timeout)}
+		return tiercel.Options{}, &usageError{err: fmt.Errorf("--timeout %s must be greater than zero", r.timeout)}
 	}
 	if c.Flags().Lookup("jobs") != nil && (r.jobs < 1 || r.jobs > maxJobs) {
 		return tiercel.Options{}, &usageError{err: fmt.Errorf("--jobs %d is not between 1 and %d", r.jobs, maxJobs)}

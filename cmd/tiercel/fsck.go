@@ -85,7 +85,7 @@ func (a *app) reportFsck(r *fsck.Report, output string, quiet bool) error {
 func fsckCatalog(r *fsck.Report) string {
 	switch {
 	case !r.HoldsLog:
-		return "none: a worker that holds no log; which files there are, the voters know"
+		return "none: a worker that holds no log; only the voters have the list of files"
 	case !withCatalog(r):
 		return "none that can be read"
 	case r.LogLast < r.LogFirst || r.LogLast == 0:

@@ -44,7 +44,7 @@ exit status is 1 when one was cancelled or had to leave something out.`,
 				id = args[0]
 			}
 			if (w.on || id != "") && kind+state != "" {
-				return &usageError{err: errors.New("--kind and --state choose from the list; they go with neither an ID nor --watch")}
+				return &usageError{err: errors.New("--kind and --state filter the list; they cannot be used with an ID or --watch")}
 			}
 			if id != "" {
 				if err := checkJobID(id); err != nil {
@@ -84,7 +84,7 @@ func (a *app) listJobs(c *command, r *remote, kind, state string, all bool) erro
 		return a.orJSON(raw, err)
 	}
 	if list.Unchecked {
-		trouble{"there is no master, so no job goes on; this is what the node that answers last knew", "see 'tiercel status'"}.print(a.stdout)
+		trouble{"there is no master, so no job is running; this is the last state known to this node", "see 'tiercel status'"}.print(a.stdout)
 	}
 	shown := jobsOf(list.Jobs)
 	if !all {

@@ -191,7 +191,7 @@ func (a *app) started(c *command, r *remote, w *watch, answer tiercel.Started, r
 	case r.output == "json":
 		return a.printJSON(raw)
 	case j != nil:
-		fmt.Fprintf(a.stdout, "%s\n'tiercel jobs %s --watch' shows how it goes on\n", j.line(), j.JobID)
+		fmt.Fprintf(a.stdout, "%s\n'tiercel jobs %s --watch' shows its progress\n", j.line(), j.JobID)
 		printWarnings(a.stdout, j.Warnings)
 		return nil
 	}
@@ -208,7 +208,7 @@ func parseRate(flag, text string) (int64, error) {
 		return 0, &usageError{err: fmt.Errorf("--%s: %w", flag, err)}
 	}
 	if n == 0 {
-		return 0, &usageError{err: fmt.Errorf("--%s must be more than nothing; leave it out for the cluster's own limit", flag)}
+		return 0, &usageError{err: fmt.Errorf("--%s must be greater than zero; leave it out for the cluster's own limit", flag)}
 	}
 	return n, nil
 }

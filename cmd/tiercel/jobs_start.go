@@ -100,7 +100,7 @@ take new content again; moved copies do not move back.`,
 				return err
 			}
 			if dryRun && cancel || (dryRun || cancel) && w.on {
-				return &usageError{err: errors.New("only one of --dry-run, --cancel and --watch can be meant")}
+				return &usageError{err: errors.New("only one of --dry-run, --cancel and --watch can be given")}
 			}
 			answer, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (tiercel.Started, error) {
 				if cancel {

@@ -45,7 +45,7 @@ and 2 more
 in the way: n-3 is away
 3 volume moves planned, 1.0 MiB, in about 1m1s`, lines(c.must("rebalance", "--dry-run")))
 	assert.Equal(t, `drain 9 of n-1: running, 25.0 %, 1.0 KiB of 4.0 KiB, 2.0 KiB/s, 4s left; waits: n-2 is full
-'tiercel jobs 9 --watch' shows how it goes on`, lines(c.must("rebalance", "--limit", "50MiB/s")))
+'tiercel jobs 9 --watch' shows its progress`, lines(c.must("rebalance", "--limit", "50MiB/s")))
 	assert.JSONEq(t, `{"dry_run":true}`, c.server.Asked[0].Body)
 	assert.JSONEq(t, `{"dry_run":false,"bandwidth_limit_bytes_per_second":52428800}`, c.server.Asked[1].Body)
 
@@ -102,7 +102,7 @@ func TestWatch_StoppedSaysThatTheJobGoesOn(t *testing.T) {
 	var stderr bytes.Buffer
 	a := &app{stdout: stopper(stop), stderr: &stderr, environ: c.environ}
 	assert.Equal(t, exitFailed, a.run(ctx, []string{"jobs", "9", "--watch", "--every", "1h"}))
-	assert.Equal(t, "tiercel: watch: interrupted; the server goes on with what was watched\n", stderr.String())
+	assert.Equal(t, "tiercel: watch: interrupted; the server continues the operation\n", stderr.String())
 }
 
 func TestWatch_WithoutAnIDFollowsAllThatHaveNotEnded(t *testing.T) {

@@ -39,7 +39,8 @@ deletes, repair, drain and all workers go on.`,
   tiercel license install license.txt
   tiercel license show`,
 		RunE: func(c *command, _ []string) error {
-			return &usageError{err: errors.New("what to do is missing: issue, verify, show, install or keygen"), hint: c.UsageString()}
+			return &usageError{err: errors.New(
+				"a subcommand is missing: issue, verify, show, install or keygen"), hint: c.UsageString()}
 		},
 	}
 	cmd.AddCommand(a.issueLicenseCommand(), a.verifyLicenseCommand(), a.showLicenseCommand(), a.installLicenseCommand(), a.keygenCommand())

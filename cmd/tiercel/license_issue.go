@@ -69,7 +69,7 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	case i.level == "":
 		return "", &usageError{err: fmt.Errorf("--level LEVEL is missing: %s", levelList("or"))}
 	case i.end != "" && validGiven:
-		return "", &usageError{err: errors.New("--expires and --valid-for both say when it is over; give one of them")}
+		return "", &usageError{err: errors.New("--expires and --valid-for both set the expiry; give one of them")}
 	}
 	var err error
 	l.Level, l.Issued = license.Level(i.level), now

@@ -102,7 +102,7 @@ func TestLicense_AKeyPairOfOnesOwnIsForeignToADevelopmentProgram(t *testing.T) {
 func TestLicense_WrongUseEndsWithStatus2(t *testing.T) {
 	c := newCLI(t)
 	for line, says := range map[string]string{
-		"license":                    "what to do is missing",
+		"license":                    "a subcommand is missing",
 		"license issue":              "--level LEVEL is missing: free, standard, professional or enterprise",
 		"license issue --level gold": `tiercel: the level "gold" is not known to this program; there are free, standard, professional and enterprise`,
 		"license issue --level standard --expires tomorrow":                           `--expires "tomorrow" is not a time such as 2027-12-31T00:00:00Z, nor a date such as 2027-12-31`,

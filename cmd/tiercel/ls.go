@@ -40,7 +40,7 @@ for a file, {"prefix":…} for a directory.`,
 			}
 			defer conn.Close()
 			if limit < 0 {
-				return &usageError{err: fmt.Errorf("--limit %d is less than nothing", limit)}
+				return &usageError{err: fmt.Errorf("--limit %d must not be negative", limit)}
 			}
 			l := lister{conn: conn, long: long, json: r.output == "json", limit: limit, out: bufio.NewWriter(a.stdout)}
 			path := "/"
@@ -73,7 +73,8 @@ type lister struct {
 func (l *lister) choose(c *command, path string, recursive bool) (iter.Seq2[tiercel.Entry, error], error) {
 	prefix, starred := strings.CutSuffix(path, "*")
 	if err := model.CheckStoredPrefix(prefix); err != nil || prefix == "" {
-		return nil, fmt.Errorf("%w: %q is no path: it must start with / and have no empty, . or .. part", transfer.ErrUsage, path)
+		return nil, fmt.Errorf("%w: %q is not a path: it must start with / and have no empty, . or .. part",
+			transfer.ErrUsage, path)
 	}
 	delimiter := "/"
 	if recursive {

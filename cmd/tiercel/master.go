@@ -68,7 +68,7 @@ promote the candidate of rank 0.`,
 			if err != nil {
 				return err
 			}
-			said := args[0] + " was the master before, and stays it"
+			said := args[0] + " is already the master"
 			if !p.Already {
 				m, err := awaitMaster(c.Context(), conn, args[0])
 				if err != nil {

@@ -184,7 +184,8 @@ func (a *app) changeQuota(c *command, r *remote, tenant string, limit *int64) er
 		text = fmt.Sprintf("tenant %s may store %s (%d bytes); it uses %s\n", q.Tenant, config.FormatBytes(*q.LimitBytes), *q.LimitBytes, config.FormatBytes(q.UsedBytes))
 	}
 	if q.OverQuota {
-		text += fmt.Sprintf("that is %s over the limit: whatever raises it is refused\n", config.FormatBytes(q.UsedBytes-*q.LimitBytes))
+		text += fmt.Sprintf("that is %s over the limit: writes that increase the usage are refused\n",
+			config.FormatBytes(q.UsedBytes-*q.LimitBytes))
 	}
 	_, err = io.WriteString(a.stdout, text)
 	return err
@@ -217,7 +218,8 @@ recorded usage differs. That is a fault, and the exit status is 1.`,
 				fmt.Fprintf(a.stdout, "%s in %s were added up\n", counted(int(v.Files), "file"), counted(int(v.Tenants), "tenant"))
 			}
 			if !v.OK {
-				return fmt.Errorf("the usage of %s is not what the files come to; keep the cluster's data and report this", counted(len(v.Differences), "tenant"))
+				return fmt.Errorf("the usage of %s does not match the total size of the files; keep the cluster's "+
+					"data and report this", counted(len(v.Differences), "tenant"))
 			}
 			return nil
 		},

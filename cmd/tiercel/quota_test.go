@@ -40,7 +40,7 @@ func TestQuota_SetsAndTakesAwayAndSaysWhatIsInForce(t *testing.T) {
 	c.server.Say("POST /quotas", said(`{"tenant":"a","limit_bytes":10737418240,"used_bytes":1024}`),
 		said(`{"tenant":"a","limit_bytes":1000,"used_bytes":1524,"over_quota":true}`), said(`{"tenant":"a","limit_bytes":null,"used_bytes":1524}`))
 	assert.Equal(t, "tenant a may store 10.0 GiB (10737418240 bytes); it uses 1.0 KiB\n", c.must("quota", "set", "a", "10GiB"))
-	assert.Equal(t, "tenant a may store 1000 B (1000 bytes); it uses 1.5 KiB\nthat is 524 B over the limit: whatever raises it is refused\n", c.must("quota", "set", "a", "1kB"))
+	assert.Equal(t, "tenant a may store 1000 B (1000 bytes); it uses 1.5 KiB\nthat is 524 B over the limit: writes that increase the usage are refused\n", c.must("quota", "set", "a", "1kB"))
 	assert.Equal(t, "tenant a has no limit; it uses 1.5 KiB\n", c.must("quota", "remove", "a"))
 	var bodies []string
 	for _, asked := range c.server.Asked {
@@ -67,5 +67,5 @@ func TestQuota_VerifyFailsWhenSomethingIsCountedWrongly(t *testing.T) {
 	o := c.run("quota", "verify")
 	assert.Equal(t, exitFailed, o.status)
 	assert.Contains(t, o.stdout, "tenant a: 5 bytes in 1 files are counted, its files are 6 bytes in 2")
-	assert.Contains(t, o.stderr, "the usage of 1 tenant is not what the files come to")
+	assert.Contains(t, o.stderr, "the usage of 1 tenant does not match the total size of the files")
 }

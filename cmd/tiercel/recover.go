@@ -178,7 +178,8 @@ func (a *app) recoverOrJoin(opt recovery.Options, catalog string, worker bool) (
 func (a *app) exportPieces(opt recovery.Options, target string) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*.partial")
 	if err != nil {
-		return model.Errorf(model.CodeUnavailable, "recover", "nothing can be written beside %s: %w", target, err)
+		return model.Errorf(model.CodeUnavailable, "recover", "cannot create a file in the directory of %s: %w",
+			target, err)
 	}
 	defer func() {
 		if err != nil {
@@ -200,7 +201,7 @@ func (a *app) exportPieces(opt recovery.Options, target string) (err error) {
 		return err
 	}
 	if err := os.Rename(f.Name(), target); err != nil {
-		return model.Errorf(model.CodeUnavailable, "recover", "%s cannot be given its name: %w", target, err)
+		return model.Errorf(model.CodeUnavailable, "recover", "cannot rename the temporary file to %s: %w", target, err)
 	}
 	_, err = fmt.Fprintf(a.stdout, "%s: %s of checkpoint and journal\n", target, counted(count, "piece"))
 	return err

@@ -71,7 +71,7 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 	if len(r.Absent) > 0 {
 		row("absent", "%s of the catalog in none of these directories: %s", counted(len(r.Absent), "worker"), absent(r))
 		if !r.Backup {
-			row("", "name their directories, too, where there still are any: with the logs of a majority of the voters there is nothing to recover,")
+			row("", "name their directories, too, if they still exist: with the logs of a majority of the voters there is nothing to recover,")
 			row("", "and what was changed since the journal ends would not be given up")
 		}
 	}
@@ -135,7 +135,8 @@ func recoverSteps(r *recovery.Report) []string {
 	}
 	if len(r.Absent) > 0 {
 		steps = append(steps,
-			"start the workers that were not named here with --join HOST:PORT, too. One that voted needs before:\n"+oldVoter,
+			"start the workers that were not named here with --join HOST:PORT, too. On a former voter, first "+
+				"run:\n"+oldVoter,
 			neverAgain)
 	}
 	return steps
@@ -159,6 +160,6 @@ func restoreSteps(r *recovery.Report) []string {
 	}
 	return append(steps,
 		"start the workers of the old cluster, with their volumes, with --join HOST:PORT, the rpc address of this node.\n"+
-			"One that voted needs before, or its volumes are set aside:\n"+oldVoter,
+			"On a former voter, run this first, or its volumes are set aside:\n"+oldVoter,
 		neverAgain)
 }

@@ -103,7 +103,8 @@ func backupFile(op, name string) (recovery.Dir, error) {
 		return file, err
 	}
 	if !snapshot.IsFile(file.FS, file.Name) {
-		return file, model.Errorf(model.CodeInvalidArgument, op, "%s is no backup of a catalog; name a file that 'tiercel backup' has written", name)
+		return file, model.Errorf(model.CodeInvalidArgument, op,
+			"%s is not a backup of a catalog; name a file that 'tiercel backup' has written", name)
 	}
 	return file, nil
 }

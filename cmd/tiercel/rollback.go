@@ -123,7 +123,8 @@ func (p *pastFlags) read(c *command) (transfer.Past, error) {
 	}
 	if err != nil {
 		return transfer.Past{}, &usageError{err: fmt.Errorf(
-			"--at %q is no moment; write a time with its zone (2026-12-24T18:00:00Z), how long ago (2h, 3d), or now", p.at)}
+			"--at %q is not a valid time; write a time with its zone (2026-12-24T18:00:00Z), how long ago (2h, 3d), "+
+				"or now", p.at)}
 	}
 	return transfer.Past{At: api.Timestamp(at.UTC().Format(time.RFC3339Nano))}, nil
 }

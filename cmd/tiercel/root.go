@@ -109,11 +109,11 @@ func wantArgs(least, most int, names string) cobra.PositionalArgs {
 		case most == 0 && len(args) > 0 && c.HasAvailableSubCommands():
 			return fmt.Errorf("unknown command %q for %q; there are %s", args[0], c.CommandPath(), strings.Join(verbsOf(c), ", "))
 		case most == 0 && len(args) > 0:
-			return fmt.Errorf("%q is too much: no arguments are taken", args[0])
+			return fmt.Errorf("%q is unexpected: no arguments are taken", args[0])
 		case len(args) < least:
 			return fmt.Errorf("%s wanted, %s given", names, counted(len(args), "argument"))
 		case most >= 0 && len(args) > most:
-			return fmt.Errorf("%q is too much: only %s wanted", args[most], names)
+			return fmt.Errorf("%q is unexpected: only %s wanted", args[most], names)
 		}
 		return nil
 	}

@@ -76,7 +76,7 @@ settings are wrong.`,
 func (a *app) serve(ctx context.Context, cfg ServerConfig) error {
 	log := newLogger(cfg, a.stderr)
 	for _, w := range cfg.Warnings() {
-		log.Warn("this node is open to more than its tokens say", "warning", w)
+		log.Warn("this node is not fully protected", "warning", w)
 	}
 	if cfg.Pprof != "" {
 		stop, err := serveProfiles(cfg.Pprof, log)

@@ -123,7 +123,7 @@ func (a *app) printTakeover(t *actors.Takeover, done bool) {
 func (a *app) takeoverCosts(t *actors.Takeover, done bool, row func(name, format string, args ...any)) {
 	switch {
 	case t.Left == nil:
-		row("", "what that is cannot be counted: %s", t.LeftUnknown)
+		row("", "the amount cannot be determined: %s", t.LeftUnknown)
 		return
 	case t.Left.Volumes == 0:
 		row("", "by the catalog here they hold nothing alone: of each volume in use a copy is on another node")
@@ -137,5 +137,5 @@ func (a *app) takeoverCosts(t *actors.Takeover, done bool, row func(name, format
 		row("", "where their directories are still there, 'tiercel recover' keeps it instead of this:")
 	}
 	row("", "  tiercel recover --discard-log --data-dir THIS --data-dir THEIRS…")
-	row("", "it knows of the newest changes only those that were journaled, and says so before it does anything")
+	row("", "it recovers recent changes only if they were journaled, and says so before it does anything")
 }

@@ -156,7 +156,7 @@ them.`,
 			case t.JobID == nil && f.copies != "":
 				fmt.Fprintln(a.stdout, "volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
 			case t.JobID != nil:
-				fmt.Fprintf(a.stdout, "job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows how it goes on\n", *t.JobID)
+				fmt.Fprintf(a.stdout, "job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
 			}
 			printWarnings(a.stdout, t.Warnings)
 			return nil
@@ -200,7 +200,7 @@ func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 		values    []string
 	}{{"prefix", "prefixes", f.prefixes}, {"suffix", "suffixes", f.suffixes}} {
 		if slices.Contains(list.values, "default") {
-			return nil, &usageError{err: fmt.Errorf("--%s default means nothing: name all that are to belong to the tier", list.flag)}
+			return nil, &usageError{err: fmt.Errorf("--%s has no default: list all values for the tier", list.flag)}
 		}
 		if c.Flags().Changed(list.flag) {
 			fields[list.key] = list.values

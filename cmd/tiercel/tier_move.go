@@ -57,7 +57,7 @@ func moveTier(c *command, conn *tiercel.Client, path string, recursive bool, tie
 		kind, check = "prefix", model.CheckPrefix
 	}
 	if err := check(path); err != nil || path == "" {
-		return &usageError{err: fmt.Errorf("%q is no %s: %s", path, kind, tiercel.Message(errors.Join(err)))}
+		return &usageError{err: fmt.Errorf("%q is not a %s: %s", path, kind, tiercel.Message(errors.Join(err)))}
 	}
 	request := api.RetierRequest{Path: path, Tier: tier}
 	if recursive {

@@ -256,7 +256,7 @@ func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
 	assert.Equal(t, "moved 1 file, 5 B, to tier 1; 0 were there already\n", c.must("tier", "move", "1", "/a/b"))
 	c.server.Say("POST /retier", clienttest.Answer{Status: 404, Body: "not_found"})
 	assert.Contains(t, c.run("tier", "move", "1", "/a/none").stderr, "tiercel: move to tier 1: ", "in the words of the verb")
-	for line, want := range map[string]string{"tier move 4 /a": "is not 1", "tier move 1": "at least one PATH", "tier move 1 a": "is no path", "tier move 1 /a/": "is no path"} {
+	for line, want := range map[string]string{"tier move 4 /a": "is not 1", "tier move 1": "at least one PATH", "tier move 1 a": "is not a path", "tier move 1 /a/": "is not a path"} {
 		o := c.run(strings.Fields(line)...)
 		assert.Equal(t, exitUsage, o.status, line)
 		assert.Contains(t, o.stderr, want)

@@ -43,7 +43,8 @@ func (s *clusterStatus) printTroubles(out io.Writer) {
 	case s.State == "no_master":
 		all = []api.Warning{{Severity: warning.Critical, Text: "there is no master"}}
 	default:
-		all = []api.Warning{{Severity: warning.Warning, Text: "not all workers are well", Command: "tiercel workers"}}
+		all = []api.Warning{{Severity: warning.Warning, Text: "not all workers are healthy",
+			Command: "tiercel workers"}}
 	}
 	for i, w := range all {
 		t := troubleOf(w.Text)

@@ -64,11 +64,11 @@ func explainValue(err error) error {
 		if _, err := time.ParseDuration(value + "s"); err == nil {
 			example = value + "s or " + value + "m"
 		}
-		return fmt.Errorf("--%s %q is no duration; write for example %s", flag.Name, value, example)
+		return fmt.Errorf("--%s %q is not a duration; write for example %s", flag.Name, value, example)
 	case kind == "bool":
 		return fmt.Errorf("--%s %q is neither true nor false", flag.Name, value)
 	case slices.Contains([]string{"int", "int64", "uint", "uint64", "uint32", "float64"}, kind):
-		return fmt.Errorf("--%s %q is not a number that fits there", flag.Name, value)
+		return fmt.Errorf("--%s %q is not a number in the allowed range", flag.Name, value)
 	}
 	return fmt.Errorf("--%s %q cannot be read as %s", flag.Name, value, valueOf(flag))
 }

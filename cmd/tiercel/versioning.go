@@ -85,11 +85,12 @@ func (a *app) setVersioningCommand(state string, cmd *command) *command {
 		change := api.VersioningChange{Prefix: strings.TrimSuffix(args[0], "/") + "/", State: state}
 		switch span, ok := parseSpan(keep); {
 		case !strings.HasPrefix(args[0], "/"):
-			return &usageError{err: fmt.Errorf("%q is no directory: it must start with /", args[0])}
+			return &usageError{err: fmt.Errorf("%q is not a directory: it must start with /", args[0])}
 		case keep == "forever" || ok && span >= time.Second:
 			change.KeepSeconds = new(uint64(span.Seconds()))
 		case keep != "":
-			return &usageError{err: fmt.Errorf("--keep %q is no time of a second or more; write for example 12h, 30d or forever", keep)}
+			return &usageError{err: fmt.Errorf(
+				"--keep %q is not a duration of a second or more; write for example 12h, 30d or forever", keep)}
 		}
 		rules, err := conn.SetVersioning(c.Context(), change)
 		if err != nil {

@@ -34,7 +34,7 @@ func (w *watch) check() error {
 func (a *app) watchJobs(c *command, r *remote, w *watch, id string) error {
 	err := a.followJobs(c, r, w, id)
 	if err != nil && c.Context().Err() != nil {
-		return errors.New("watch: interrupted; the server goes on with what was watched")
+		return errors.New("watch: interrupted; the server continues the operation")
 	}
 	return err
 }

@@ -26,7 +26,7 @@ func TestRefusals_NameVerbsAndFlags(t *testing.T) {
 	refusal("GET /files", 404, "not_found", `there is no tenant "acme" for this token; leave X-Tenant-ID out, or use a token of that tenant`)
 	assert.Contains(t, c.run("ls", "/", "--tenant", "acme").stderr, "leave --tenant (or TIERCEL_TENANT) out, or use a token of that tenant")
 
-	const noWorker = "tiercel: --from \"n-x\" is no worker of this cluster; 'tiercel workers' lists them\n"
+	const noWorker = "tiercel: --from \"n-x\" is not a worker of this cluster; 'tiercel workers' lists them\n"
 	for _, message := range []string{`there is no worker "n-x"; /cluster/workers lists them`, `the worker "n-x" does not exist; /cluster/workers lists them`} {
 		refusal("GET /cluster/placement/explain", 404, "not_found", message)
 		o := c.run("explain", "/a", "--from", "n-x")
@@ -62,7 +62,7 @@ func TestReleaseBrake_WhereNoneHoldsSaysSo(t *testing.T) {
 		c.server.Say("GET /cluster/status", said(status))
 		c.server.Say("POST /cluster/storm-brake/release", said(`{}`))
 		before := c.server.Count("POST ")
-		assert.Equal(t, !released, strings.HasPrefix(c.must("workers", "release-brake"), "no brake holds"), status)
+		assert.Equal(t, !released, strings.HasPrefix(c.must("workers", "release-brake"), "the storm brake is not engaged"), status)
 		assert.Equal(t, released, c.server.Count("POST ") > before, status)
 		var said struct{ Released bool }
 		require.NoError(t, json.Unmarshal([]byte(c.must("workers", "release-brake", "-o", "json")), &said))

@@ -168,11 +168,11 @@ func troubleOfWorkers(workers []worker, unchecked bool) trouble {
 			are = "are"
 		}
 		t.what = fmt.Sprintf("%d of %s %s down: %s", len(down), counted(len(workers), "worker"), are, strings.Join(down, "; "))
-		t.remedy = "start what is down; 'tiercel workers remove WORKER' is for one that never comes back"
+		t.remedy = "start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back"
 	}
 	if unchecked {
 		t.what = strings.TrimSuffix("there is no master; "+t.what, "; ")
-		t.remedy = "start what is down; 'tiercel status' says how many are needed"
+		t.remedy = "start the workers that are down; 'tiercel status' says how many are needed"
 	}
 	return t
 }

@@ -46,7 +46,8 @@ good, this command lets repair continue. It changes nothing if the brake is not 
 				if r.output == "json" {
 					return a.printJSON(map[string]any{"released": false})
 				}
-				_, err = fmt.Fprintln(a.stdout, "no brake holds: mass repair is not held back, and nothing was changed")
+				_, err = fmt.Fprintln(a.stdout,
+					"the storm brake is not engaged: mass repair is not held back, and nothing was changed")
 				return err
 			}
 			if err := conn.ReleaseBrake(c.Context()); err != nil {

@@ -54,5 +54,5 @@ func TestPromote_EndsWhenTheWorkerLeads(t *testing.T) {
 	c.server.Say("POST /cluster/master/promote", said(`{"worker_id":"n-2","epoch":"1.3","already":false}`), said(`{"worker_id":"n-2","epoch":"1.3","already":true}`))
 	c.server.Say("GET /cluster/master", said(`{"worker_id":"n-1","epoch":"1.2"}`), said(`{"worker_id":"n-2","epoch":"1.3","since":"then"}`))
 	assert.Equal(t, "n-2 leads, epoch 1.3 since then\n", c.must("master", "promote", "n-2"))
-	assert.Equal(t, "n-2 was the master before, and stays it\n", c.must("master", "promote", "n-2"))
+	assert.Equal(t, "n-2 is already the master\n", c.must("master", "promote", "n-2"))
 }

@@ -4,17 +4,17 @@ package api
 
 // Config is the configuration of the cluster.
 type Config struct {
-	// Bytes a second of all background jobs together; 0: no limit.
+	// Bytes per second for all background jobs together; 0: no limit.
 	BackgroundBytesPerSecond int64            `json:"background_bytes_per_second"`
 	Compaction               ConfigCompaction `json:"compaction"`
 	Disk                     ConfigDisk       `json:"disk"`
-	// Bytes a second that one node takes in for jobs, and reads of a copy before another one
-	// goes; 0: no limit.
+	// Bytes per second that one node receives for jobs, or reads to verify a copy before
+	// another is deleted; 0: no limit.
 	NodeBackgroundBytesPerSecond int64           `json:"node_background_bytes_per_second"`
 	Placement                    ConfigPlacement `json:"placement"`
 	Quota                        ConfigQuota     `json:"quota"`
 	Rebalance                    ConfigRebalance `json:"rebalance"`
-	// Bytes a second that one node reads to check its copies; 0: no scrub by itself.
+	// Bytes per second that one node reads to check its copies; 0: no automatic scrub.
 	ScrubBytesPerSecond int64         `json:"scrub_bytes_per_second"`
 	Upgrade             ConfigUpgrade `json:"upgrade"`
 	Uploads             ConfigUploads `json:"uploads"`
@@ -35,28 +35,27 @@ type ConfigPlacementWeights struct {
 	DiskType float64 `json:"disk_type"`
 	// Weight of free capacity in the score of a worker. The four weights sum to 1.
 	FreeCapacity float64 `json:"free_capacity"`
-	// Weight of a disk that is idle.
+	// Weight of low disk load.
 	IOLoad float64 `json:"io_load"`
-	// Weight of a network that is near.
+	// Weight of low network latency.
 	Latency float64 `json:"latency"`
 }
 
 // ConfigDisk has the settings below disk.
 type ConfigDisk struct {
-	// Used share from which on a worker gets no new volumes; 0: at none.
+	// Used share at which a worker stops getting new volumes; 0: no limit.
 	FullUsedShare float64 `json:"full_used_share"`
-	// Used share from which on a worker takes nothing new at all; 0: at none, and only the
+	// Used share at which a worker stops accepting new data; 0: no limit, and only the
 	// reserve of its disk stays free.
 	ReadOnlyUsedShare float64 `json:"read_only_used_share"`
-	// Used share of a disk from which on there is a warning; 0: none. The three shares
+	// Used share of a disk at which the status shows a warning; 0: none. The three shares
 	// ascend.
 	WarnUsedShare float64 `json:"warn_used_share"`
 }
 
 // ConfigCompaction has the settings below compaction.
 type ConfigCompaction struct {
-	// Share of a sealed volume that nothing names any more, from which on it is compacted; 0:
-	// never.
+	// Share of deleted content at which a sealed volume is compacted; 0: never.
 	DeadShare float64 `json:"dead_share"`
 	// Sealed volumes smaller than this are merged; 0: never.
 	MergeBelowBytes int64 `json:"merge_below_bytes"`
@@ -74,8 +73,8 @@ type ConfigRebalance struct {
 
 // ConfigQuota has the settings below quota.
 type ConfigQuota struct {
-	// Whether a file counts its size times the copies that its tier wants when it is written,
-	// for its tenant's quota, and not its size alone.
+	// Whether quotas count every copy: a file's size times the number of copies that its tier
+	// asks for when the file is written.
 	CountsCopies bool `json:"counts_copies"`
 }
 

@@ -1,15 +1,15 @@
 package wal
 
 // LostHelp is the advice for an operator whose node has lost its log.
-const LostHelp = "If log/ and snapshots/ can be had as they were when the node ended, restore both (an older copy is not enough). " +
-	comeBack + ". If all voters lost theirs, `tiercel recover` makes the catalog again from their volumes; " +
-	"if so many did that no majority is left, it says which ways there are"
+const LostHelp = "If log/ and snapshots/ are available exactly as the node left them, restore both (an older copy is not enough). " +
+	comeBack + ". If all voters lost theirs, `tiercel recover` rebuilds the catalog from their volumes; " +
+	"if no majority is left, it lists the options"
 
 // DamagedHelp is the advice for a damaged or incomplete log. The node must use neither its remains nor an older copy,
 // because both lack entries that it has acknowledged.
 const DamagedHelp = "Do not move log/ away yourself, and do not put an older copy in its place: the node would have forgotten what it confirmed. " + comeBack +
-	"; where a piece is missing and the rest can be read, that takes --discard-log, too. " +
-	"If no majority of the voters is left, `tiercel recover` says which ways there are"
+	"; if a piece is missing and the rest is readable, add --discard-log. " +
+	"If no majority of the voters is left, `tiercel recover` lists the options"
 
 // comeBack explains how a node with an unusable log rejoins a cluster that still has a quorum: with its volumes, or as
 // a new, empty node.

@@ -162,7 +162,8 @@ func (a *Archive) fail(ctx *runtime.Context, why string) {
 	}
 	a.task, a.listed, a.failure = nil, false, what+": "+why
 	if !a.told {
-		ctx.Log().Warn("the archive of the catalog is not up to date; a recovery would miss what came since", "step", what, "reason", why)
+		ctx.Log().Warn("the archive of the catalog is not up to date; a recovery would miss the latest changes",
+			"step", what, "reason", why)
 		a.told = true
 	}
 }

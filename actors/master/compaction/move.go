@@ -122,7 +122,7 @@ func (c *Compactor) tellUnread(ctx *runtime.Context, m *move) {
 			clear(c.told)
 		}
 		c.told[at.Version] = true
-		ctx.Log().Error("a piece of a file can be read from no copy; delete the file or store it again",
+		ctx.Log().Error("a piece of a file has no readable copy; delete the file or store it again",
 			"tenant", at.Tenant, "path", at.Path, "version", at.Version, "volume", at.Extent.Volume, "offset", at.Extent.Offset)
 	}
 }

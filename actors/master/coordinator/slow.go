@@ -31,7 +31,7 @@ func (c *Coordinator) judgeDisks(ctx *runtime.Context) {
 	}
 	for _, node := range slow {
 		if !slices.Contains(c.slowNodes, node) {
-			ctx.Log().Warn("a disk is much slower than the others; new content goes elsewhere where enough workers are left", "worker", node, "reason", c.Slow.Reason(node))
+			ctx.Log().Warn("a disk is much slower than the others; new content goes elsewhere if enough workers are left", "worker", node, "reason", c.Slow.Reason(node))
 		}
 	}
 	for _, node := range c.slowNodes {

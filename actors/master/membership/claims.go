@@ -72,7 +72,8 @@ func (ms *Membership) onIAmHere(ctx *runtime.Context, m *messages.IAmHere) {
 		err = health.RestoredDisk(m.Node, known, who.claim)
 	}
 	delete(ms.claims, m.Node)
-	ctx.Log().Warn("a process is refused that says it is a node", "worker", m.Node, "known", known.Address, "claimed", who.claim.Address, "reason", err)
+	ctx.Log().Warn("refused a process that claims the identity of a node",
+		"worker", m.Node, "known", known.Address, "claimed", who.claim.Address, "reason", err)
 	if who.beat != nil {
 		ms.refuseBeat(ctx, who.to, who.beat, err)
 	} else {

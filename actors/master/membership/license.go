@@ -47,7 +47,8 @@ func (ms *Membership) judgeLicense(ctx *runtime.Context, now time.Time) {
 			case ended && !row.Expired:
 				ctx.Log().Warn("the licence has expired; the cluster works at the level free", "license", row.Id, "level", row.Level)
 			case !ended && row.Expired:
-				ctx.Log().Warn("the licence goes on: the clocks by which it had ended were wrong", "license", row.Id, "level", row.Level)
+				ctx.Log().Warn("the licence is valid again: it had expired only because clocks were wrong",
+					"license", row.Id, "level", row.Level)
 			}
 		})
 }

@@ -106,7 +106,7 @@ func (ms *Membership) judgePromotion(ctx *runtime.Context, node string) error {
 		return model.Errorf(model.CodeConflict, op, "%s cannot be master: it does not vote", node)
 	}
 	if ms.handing.underWay(ctx.Now()) {
-		return model.Errorf(model.CodeConflict, op, "the lead is on its way to %s already", ms.handing.node)
+		return model.Errorf(model.CodeConflict, op, "a handover to %s is already in progress", ms.handing.node)
 	}
 	return nil
 }

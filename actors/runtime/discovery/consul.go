@@ -22,7 +22,8 @@ func (f *Finder) consul() (cluster.ClusterProvider, string, error) {
 	}
 	provider, err := consul.NewWithConfig(conf)
 	if err != nil {
-		return nil, "", model.Errorf(model.CodeInvalidArgument, "discovery", "consul cannot be asked at %q: %w", conf.Address, err)
+		return nil, "", model.Errorf(model.CodeInvalidArgument, "discovery", "consul cannot be queried at %q: %w",
+			conf.Address, err)
 	}
 	return provider, f.cfg.Name, nil
 }

@@ -70,9 +70,10 @@ func New(cfg Config) (*Finder, error) {
 	case cfg.Name == "":
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "a name is needed under which the nodes of one cluster register")
 	case cfg.Kind == Consul && len(cfg.Address) > 1:
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "consul is asked at one agent, the local one; %d addresses were given", len(cfg.Address))
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"consul needs one address, that of the local agent; %d addresses were given", len(cfg.Address))
 	case cfg.Kind == Kubernetes && len(cfg.Address) > 0:
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "kubernetes is asked as the pod's service account says; give no address")
+		return nil, model.Errorf(model.CodeInvalidArgument, op, "kubernetes discovery uses the pod's service account; give no address")
 	}
 	cfg.Log = cfg.Log.With("discovery", cfg.Kind, "name", cfg.Name)
 	f := &Finder{cfg: cfg, stop: make(chan struct{}), changed: make(chan struct{}, 1)}
@@ -109,7 +110,8 @@ func (f *Finder) run(address string) {
 		}
 		if err == nil {
 			slow := time.AfterFunc(slowStart, func() {
-				f.cfg.Log.Warn("discovery does not answer; nodes that know each other go on, newcomers wait", "address", f.cfg.Address)
+				f.cfg.Log.Warn("discovery does not answer; nodes that know each other keep working, new nodes wait",
+					"address", f.cfg.Address)
 			})
 			err = c.provider.StartMember(c.cluster)
 			slow.Stop()
@@ -266,10 +268,10 @@ func (f *Finder) shutDown(c *carrier) {
 	select {
 	case err := <-done:
 		if err != nil {
-			f.cfg.Log.Warn("the registration could not be taken back; it runs out by itself", "error", err)
+			f.cfg.Log.Warn("the registration could not be removed; it will expire by itself", "error", err)
 		}
 	case <-time.After(stopTime):
-		f.cfg.Log.Warn("the registration could not be taken back in time; it runs out by itself")
+		f.cfg.Log.Warn("the registration could not be removed in time; it will expire by itself")
 	}
 }
 

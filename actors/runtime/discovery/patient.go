@@ -58,6 +58,7 @@ func (p *patient) failed(why string) {
 	p.pause = min(max(2*p.pause, minPause), maxPause)
 	if now := time.Now(); now.Sub(p.said) >= sayAgain {
 		p.said = now
-		p.finder.cfg.Log.Warn("discovery does not answer; nodes that know each other go on, newcomers wait", "why", why)
+		p.finder.cfg.Log.Warn("discovery does not answer; nodes that know each other keep working, new nodes wait",
+			"why", why)
 	}
 }

@@ -32,10 +32,12 @@ func (n *Node) misfit(address string, cause error) error {
 			"%s speaks without TLS, and this node only with it. Start that one with --tls-cert, --tls-key and --tls-ca, or this one without them", address)
 	case secure && has("certificate signed by unknown authority"):
 		return model.Errorf(model.CodeUnauthenticated, op,
-			"the certificate of %s is not of this node's authority. All nodes of a cluster need certificates of one authority, named by --tls-ca", address)
+			"the certificate of %s is not signed by this node's authority. All nodes of a cluster need certificates "+
+				"of one authority, named by --tls-ca", address)
 	case secure && has("remote error: tls: "):
 		return model.Errorf(model.CodeUnauthenticated, op,
-			"%s refuses this node's certificate (--tls-cert); it must be of the authority that the other nodes name with --tls-ca", address)
+			"%s refuses this node's certificate (--tls-cert); it must be signed by the authority that the other "+
+				"nodes name with --tls-ca", address)
 	}
 	return nil
 }
@@ -51,6 +53,7 @@ func (n *Node) tellMisfit(l *link, cause error) {
 	l.misfit = why.Error()
 	l.mu.Unlock()
 	if told != why.Error() {
-		n.log.Error("a peer cannot be spoken to", slog.String("address", l.address), slog.String("code", string(model.CodeOf(why))), slog.Any("error", why))
+		n.log.Error("cannot communicate with a peer",
+			slog.String("address", l.address), slog.String("code", string(model.CodeOf(why))), slog.Any("error", why))
 	}
 }

@@ -124,7 +124,7 @@ func TestTLS_ANodeThatDoesNotFitSaysOnceWhatToSet(t *testing.T) {
 	}{
 		{"without TLS", nil, fixed(ours), "closed the connection at once. If its cluster uses TLS, this node must, too: give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca"},
 		{"with TLS where there is none", fixed(ours), nil, "speaks without TLS, and this node only with it"},
-		{"of another authority", fixed(authority(t)), fixed(ours), "is not of this node's authority"},
+		{"of another authority", fixed(authority(t)), fixed(ours), "is not signed by this node's authority"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var log lockedLog
@@ -152,7 +152,7 @@ func TestTLS_APeerThatIsNotThereIsNoMisfit(t *testing.T) {
 		send(a, a.Peer("n-b", "sink"), "hello")
 		return a.Stats().LinksLost > 2
 	})
-	assert.NotContains(t, log.String(), "cannot be spoken to")
+	assert.NotContains(t, log.String(), "cannot communicate with a peer")
 }
 
 // lockedLog is a log that is read while it is written.

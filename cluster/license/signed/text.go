@@ -130,7 +130,7 @@ func parse(payload string) (*Licence, error) {
 	}
 	if text, given := values["max-workers"]; given {
 		if l.MaxWorkers, err = strconv.ParseUint(text, 10, 32); err != nil || l.MaxWorkers == 0 {
-			return nil, refuse(ReasonMalformed, "max-workers is %q, which is no number from 1 on", text)
+			return nil, refuse(ReasonMalformed, "max-workers is %q, which is not a positive number", text)
 		}
 	}
 	if l.payload() != payload {

@@ -67,7 +67,7 @@ func (k Keys) Verify(text string) (*Licence, error) {
 		if l.Key == Fingerprint(developmentKey.Public().(ed25519.PublicKey)) {
 			return nil, refuse(ReasonDevelopment, "this is a development licence, and this program was built with a release key: it takes only licences signed with that (%s)", own)
 		}
-		return nil, refuse(ReasonForeignKey, "the licence is signed with the key %s, and this program believes %s: it is for another product or build", l.Key, own)
+		return nil, refuse(ReasonForeignKey, "the licence is signed with the key %s, and this program trusts %s: it is for another product or build", l.Key, own)
 	}
 	if !ed25519.Verify(k.public(), []byte(payload), signature) {
 		return nil, refuse(ReasonForged, "the signature does not match the text: the licence was changed after it was signed")

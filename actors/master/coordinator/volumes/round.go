@@ -53,7 +53,7 @@ func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
 		return
 	}
 	if pause := k.Suspects.Suspect(node, by, reason, ctx.Now()); pause > 0 {
-		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. If that is repeated, check whether its address can be reached from the worker that says so",
+		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. If this recurs, check that the reporting worker can reach it",
 			"worker", node, "address", k.Rows[i].Address, "said_by", cmp.Or(by, string(ctx.Runtime().Node())), "reason", reason, "pause", pause)
 	}
 }

@@ -50,7 +50,7 @@ func (r *refusals) note(a *httpapi.Action) (tell bool) {
 	if known == nil && len(r.rows) >= MaxRows {
 		*a = httpapi.Action{
 			At: a.At, Route: "any", Outcome: a.Outcome, Status: a.Status,
-			Detail: "there are more callers than are told apart; this line is about all others",
+			Detail: "too many callers to list separately; this line covers the rest",
 		}
 		k = kind{outcome: a.Outcome}
 		known = r.rows[k]

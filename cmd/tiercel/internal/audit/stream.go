@@ -42,7 +42,7 @@ func (s *stream) add(path string) error {
 		return model.Errorf(model.CodeNotFound, op, "there is no file %s: %w", path, err)
 	}
 	if errors.Is(err, os.ErrPermission) {
-		return model.Errorf(model.CodePermissionDenied, op, "%s may be read by the user only that the node runs as; call this as that user: %w", path, err)
+		return model.Errorf(model.CodePermissionDenied, op, "%s is readable only by the node's user; run this command as that user: %w", path, err)
 	}
 	if err != nil {
 		return model.Errorf(model.CodeUnavailable, op, "%s cannot be opened: %w", path, err)

@@ -80,7 +80,7 @@ func (l *Live) Warnings() (out []*messages.Warning) {
 	}
 	if info, err := os.Stat(l.files.Key); err == nil && info.Mode().Perm()&0o004 != 0 {
 		out = append(out, warning.KeyReadable.With("FILE", l.files.Key).Newf(
-			"anybody on this machine can read the key %s (%#o) and be this node with it; chmod o-r it",
+			"anybody on this machine can read the key %s (%#o) and impersonate this node with it; chmod o-r it",
 			l.files.Key, info.Mode().Perm()))
 	}
 	ends := func(what string, end time.Time, files string) {

@@ -106,7 +106,7 @@ func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 	case r.Days < 1 || r.Days > MaxNodeDays:
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "it would be valid for %d days; 1 to %d are allowed", r.Days, MaxNodeDays)
 	case r.Client && len(r.Names) > 0:
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "a client is connected to by nobody; leave host names out")
+		return nil, model.Errorf(model.CodeInvalidArgument, op, "a client accepts no connections; leave host names out")
 	case !r.Client && (len(r.Names) == 0 || len(r.Names) > maxNames):
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "%d host names and addresses are given; 1 to %d are wanted: those by which clients and other nodes reach this one", len(r.Names), maxNames)
 	}

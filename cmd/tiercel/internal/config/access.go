@@ -21,7 +21,7 @@ func checkAccess(s *Server) []error {
 		problems = append(problems, errors.New("tls-cert and tls-key: give both or none; 'tiercel certs node' makes them"))
 	}
 	if s.TLSCA != "" && s.TLSCert == "" && s.TLSKey == "" {
-		problems = append(problems, errors.New("tls-ca: other nodes want to see a certificate of this one; give --tls-cert and --tls-key, made by 'tiercel certs node'"))
+		problems = append(problems, errors.New("tls-ca: other nodes require a certificate from this node; give --tls-cert and --tls-key, made by 'tiercel certs node'"))
 	}
 	if s.TLSClients == "require" && s.TLSCA == "" {
 		problems = append(problems, errors.New("tls-client-auth: require needs --tls-ca, the authority of the clients' certificates"))

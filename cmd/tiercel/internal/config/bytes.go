@@ -37,7 +37,7 @@ func ParseBytes(text string) (int64, error) {
 		case f*u.factor >= math.MaxInt64:
 			return 0, fmt.Errorf("%q is more than a file system can have", text)
 		case u.factor == 1 && f != math.Trunc(f), f > 0 && f*u.factor < 1:
-			return 0, fmt.Errorf("%q is a part of a byte; write whole bytes, or a larger number", text)
+			return 0, fmt.Errorf("%q is not a whole number of bytes; write whole bytes, or a larger number", text)
 		}
 		return int64(f * u.factor), nil
 	}

@@ -62,7 +62,7 @@ func checkDiscovery(s *Server) []error {
 		return problems
 	}
 	if d.Kind == "kubernetes" && len(d.Address) > 0 {
-		problems = append(problems, errors.New("discovery-address: kubernetes is asked as the pod's service account says; leave it out"))
+		problems = append(problems, errors.New("discovery-address: kubernetes discovery uses the pod's service account; leave it out"))
 	}
 	if d.Kind == "consul" && len(d.Address) > 1 {
 		problems = append(problems, fmt.Errorf("discovery-address: names %d Consul agents; name one, the agent of this machine", len(d.Address)))

@@ -124,7 +124,7 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	l.installEnding()
 	require.True(t, procs.Until(procs.Patience, func() bool { return strings.Contains(l.must("license", "show"), "state        expired") }))
 	assert.Contains(t, l.must("status"), "expired on")
-	assert.Contains(t, l.must("status"), "6 data workers are there and the licence level free allows 1: they stay")
+	assert.Contains(t, l.must("status"), "the cluster has 6 data workers and the licence level free allows 1: they stay")
 	l.goesOn("expiry", 6)
 	l.repairs("/models/professional")
 }

@@ -90,7 +90,7 @@ func TestRestore_ABackupOfAFreeClusterTakesWritesAndSaysWhatTheLicenceAllows(t *
 		s.must(t, http.MethodPut, "/files"+path, "b")
 		assert.Equal(t, "b", string(s.must(t, http.MethodGet, "/files"+path, "")))
 	}
-	assert.Contains(t, fmt.Sprint(s.status(t).Warnings), "2 data workers are there and the licence level free allows 1")
+	assert.Contains(t, fmt.Sprint(s.status(t).Warnings), "the cluster has 2 data workers and the licence level free allows 1")
 }
 
 func TestRestore_RefusesWhatIsNoBackupAndLeavesNothingBehind(t *testing.T) {
@@ -99,7 +99,7 @@ func TestRestore_RefusesWhatIsNoBackupAndLeavesNothingBehind(t *testing.T) {
 	require.NoError(t, os.WriteFile(text, []byte("tiercel-license-1 and so on"), 0o600))
 	for file, says := range map[string]string{
 		filepath.Join(dir, "none"): "cannot be read",
-		text:                       "is no backup of a catalog",
+		text:                       "is not a backup of a catalog",
 		dir:                        "is not a file",
 	} {
 		target := filepath.Join(dir, "target")

@@ -120,7 +120,8 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 		return model.Errorf(model.CodeUnavailable, op, "the token file cannot be read: %w", err)
 	default:
 		if _, err := Read(path); err != nil {
-			return model.Errorf(model.CodeInvalidArgument, op, "the file is not changed before it is right: %w", err)
+			return model.Errorf(model.CodeInvalidArgument, op,
+				"the file must be corrected before it can be changed: %w", err)
 		}
 		if info, err := os.Stat(path); err == nil {
 			mode = info.Mode().Perm()

@@ -172,7 +172,7 @@ func TestEdit_KeepsWhatPeopleWroteAndChangesNothingThatIsWrong(t *testing.T) {
 	require.ErrorContains(t, err, "'tiercel token list --file "+path+"'")
 
 	require.NoError(t, os.WriteFile(path, []byte("tokens:\n  - {name: x}\n"), 0o600))
-	assert.ErrorContains(t, tokens.Add(path, entry), "not changed before it is right")
+	assert.ErrorContains(t, tokens.Add(path, entry), "must be corrected before it can be changed")
 	left, err := filepath.Glob(path + ".new-*")
 	require.NoError(t, err)
 	assert.Empty(t, left)

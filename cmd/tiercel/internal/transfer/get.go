@@ -33,7 +33,7 @@ func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOption
 		return Summary{}, err
 	}
 	if dst == "" {
-		return Summary{}, usagef("an empty name is no target")
+		return Summary{}, usagef("the target name is empty")
 	}
 	run, t := newTally(ctx)
 	defer t.stop(nil)
@@ -106,7 +106,7 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 	if link, failed := os.Lstat(dst); failed == nil && link.Mode()&fs.ModeSymlink != 0 && (err != nil || !info.IsDir()) {
 		to, err := filepath.EvalSymlinks(dst)
 		if err != nil {
-			return fmt.Errorf("cannot write %s: it is a link, and what it leads to is not there", shown(dst))
+			return fmt.Errorf("cannot write %s: it is a link, and its target does not exist", shown(dst))
 		}
 		dst = to
 	}

@@ -64,7 +64,7 @@ func checkSources(sources []string, dst string) error {
 	for _, source := range sources {
 		switch {
 		case source == "":
-			return usagef("an empty name is no source")
+			return usagef("the source name is empty")
 		case source == "-" && len(sources) > 1:
 			return usagef("standard input (-) cannot be one of several sources")
 		case source == "-" && strings.HasSuffix(dst, "/"):
@@ -86,7 +86,7 @@ func checkSources(sources []string, dst string) error {
 // server is not trusted, so it refuses any path that could lead outside.
 func localName(prefix, remote string) (string, error) {
 	if err := model.CheckStoredPath(remote); err != nil {
-		return "", fmt.Errorf("the server lists a path that is none: %w", err)
+		return "", fmt.Errorf("the server lists an invalid path: %w", err)
 	}
 	rel, ok := strings.CutPrefix(remote, prefix)
 	if !ok || rel == "" {

@@ -55,7 +55,7 @@ func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name st
 	} else {
 		kept, failed := p.abandon(model.CodeOf(err))
 		if kept != "" {
-			g.tally.note("what has arrived of %s is kept in %s; the same command goes on from there", shown(file.Path), shown(kept))
+			g.tally.note("the received part of %s is kept in %s; repeat the command to resume", shown(file.Path), shown(kept))
 		}
 		err = errors.Join(err, failed)
 	}

@@ -175,7 +175,7 @@ func openSink(ctx context.Context, name string, info fs.FileInfo) (*os.File, err
 func openWhenReady(ctx context.Context, open func() (*os.File, error)) (*os.File, error) {
 	f, err := unlessEnded(ctx, open)
 	if err != nil && errors.Is(err, ctx.Err()) {
-		return nil, errors.New("interrupted while nobody was at the other end")
+		return nil, errors.New("interrupted while waiting for the other end of the pipe")
 	}
 	return f, err
 }

@@ -186,7 +186,7 @@ func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tierc
 		p.o.Progress.Moved(-moved.Load())
 	}
 	if err != nil && moved.Load() > 0 && (ctx.Err() != nil || tiercel.Unreachable(err)) {
-		p.tally.note("what has arrived of %s is kept; the same command goes on from there", shown(f.Name()))
+		p.tally.note("the uploaded part of %s is kept; repeat the command to resume", shown(f.Name()))
 	}
 	return receipt, err
 }

@@ -146,7 +146,8 @@ func Relocate(ctx context.Context, c *tiercel.Client, from, to string, o Relocat
 	prefix := strings.TrimSuffix(from, "/") + "/"
 	// A file that arrives below the prefix would be listed and taken again.
 	if inside := target + "/"; strings.HasPrefix(inside, prefix) || strings.HasPrefix(prefix, inside) {
-		return Summary{}, usagef("of %s and %s one is inside the other; go by way of a third place", prefix, inside)
+		return Summary{}, usagef("%s and %s overlap: one is inside the other; use a temporary directory",
+			prefix, inside)
 	}
 	anything := false
 	err := forEach(run, o.Jobs, noting(&anything, c.List(run, prefix, "")), func(e tiercel.Entry) {

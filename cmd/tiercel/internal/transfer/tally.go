@@ -142,7 +142,8 @@ func (t *tally) summary(ctx context.Context) Summary {
 	}
 	switch {
 	case t.stopped != nil:
-		t.sum.Stopped = "the server cannot be reached; not everything was tried, and what was under way may be done or not"
+		t.sum.Stopped = "the server cannot be reached; not everything was tried, and requests in progress may or may " +
+			"not have completed"
 	case ctx.Err() != nil:
 		t.sum.Stopped = "interrupted; not everything was tried"
 	}

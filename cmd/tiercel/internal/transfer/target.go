@@ -54,7 +54,7 @@ func newTarget(root *os.Root, name string) (target, error) {
 func follow(root *os.Root, name string) (string, error) {
 	to, err := filepath.EvalSymlinks(filepath.Join(root.Name(), name))
 	if err != nil {
-		return name, errors.New("what it leads to is not there")
+		return name, errors.New("its target does not exist")
 	}
 	base, err := filepath.EvalSymlinks(root.Name())
 	if err != nil {
