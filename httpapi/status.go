@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"maps"
 	"slices"
 
 	"tiercel/cluster/model"
@@ -132,11 +133,21 @@ func workersOf(r *messages.ClusterStatusReply) *api.StatusWorkers {
 	return w
 }
 
-// judgeStatus sets the state to degraded if a worker is not healthy.
+// judgeStatus sets the state to degraded if a worker is not healthy, or a disk is full while copies are missing.
+// Without a master nobody counts heartbeats, so the states of the workers are unknown.
 func judgeStatus(a *api.ClusterStatus) {
-	if a.State == "healthy" && a.Workers != nil && *a.Workers.Healthy < a.Workers.Total {
+	switch w := a.Workers; {
+	case w == nil:
+	case a.State == "no_master":
+		a.Workers = &api.StatusWorkers{Total: w.Total, Draining: w.Draining}
+	case a.State == "healthy" && (*w.Healthy < w.Total || fullWithDebt(a)):
 		a.State = "degraded"
 	}
+}
+
+func fullWithDebt(a *api.ClusterStatus) bool {
+	full := slices.ContainsFunc(a.Warnings, func(w api.Warning) bool { return w.Code == warning.DiskFull.Code })
+	return full && a.Replication != nil && !maps.Equal(a.Replication.DebtBytes, noDebt())
 }
 
 func capacityOf(reports []*messages.CapacityReport) *api.StatusCapacity {

@@ -3,10 +3,12 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/warning"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
 	"tiercel/internal/version"
@@ -93,6 +95,11 @@ func (s clusterStatus) workers() string {
 	w := s.Workers
 	if w == nil {
 		return "unknown"
+	}
+	// A worker is silent long before its missed heartbeats change its state.
+	silent := slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return w.Code == warning.WorkersSilent.Code })
+	if silent && w.Healthy != nil && *w.Healthy == w.Total {
+		return fmt.Sprintf("%d: not all answer", w.Total)
 	}
 	var states []string
 	count := func(name string, counts ...*int) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/httpapi/api"
 )
 
 func firstLines(text string, n int) string {
@@ -86,4 +87,14 @@ func TestServers_SeveralCanBeNamed(t *testing.T) {
 	assert.Contains(t, o.stderr, "; trying another node\n")
 	c.server.Fault = func(*http.Request) clienttest.Fault { return clienttest.Fault{Status: 421, Code: "invalid_argument"} }
 	assert.Equal(t, exitFailed, c.run("status").status)
+}
+
+func TestStatus_DoesNotCallAllWorkersHealthyWhileOneIsSilent(t *testing.T) {
+	var s clusterStatus
+	s.Workers = &api.StatusWorkers{Total: 3, Healthy: new(3)}
+	assert.Equal(t, "3: 3 healthy", s.workers())
+	s.Warnings = []api.Warning{{Code: "workers_silent"}}
+	assert.Equal(t, "3: not all answer", s.workers())
+	s.Workers.Healthy, s.Workers.Degraded = new(2), new(1)
+	assert.Equal(t, "3: 2 healthy, 1 degraded", s.workers())
 }

@@ -219,3 +219,12 @@ groups:
             The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 21 days, or has expired.
           description: >-
             Make a new one with 'tiercel certs' and replace the files; the node reads them without a restart.
+
+      - alert: TiercelCertificateExpiresToday
+        expr: last_over_time(tiercel_certificate_remaining_seconds[1d]) < 86400
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a day, or has expired.
+          description: >-
+            New connections fail once it has expired. Make a new one with 'tiercel certs' and replace the files.

@@ -433,4 +433,5 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="TiercelCertificateExpires"}', value: 1}
+          - {labels: '{alertname="TiercelCertificateExpiresToday"}', value: 1}
       - {expr: *firing, eval_time: 35m, exp_samples: []}

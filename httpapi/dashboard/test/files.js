@@ -34,6 +34,8 @@ test("files with odd names are uploaded, listed and downloaded", async () => {
   assert.equal(String((await download()).bytes), "odd content");
   await open("files", { path: "/../cluster/backup" });
   await see("must not contain");
+  await open("files", { tenant: "猛" });
+  await see("The tenant must be");
 });
 
 test("an upload replaces a file only if asked to, and can be cancelled", async () => {
@@ -46,6 +48,15 @@ test("an upload replaces a file only if asked to, and can be cancelled", async (
   await upload({ a: "third" }, { Replace: true });
   await see("1 cancelled, 1 failed, 1 stored");
   assert.equal(await content("/notes/a"), "third");
+  await click("Clear ended");
+});
+
+test("an upload that a proxy answers is not called stored", async () => {
+  await page.route("**/files/notes/large", (route) => route.fulfill({ status: 413, json: { error: "too large" } }));
+  await page.route("**/files/notes/late", (route) => route.fulfill({ body: "<h1>Sign in again</h1>" }));
+  await upload({ large: "x", late: "x" });
+  await see("2 failed");
+  await see("Raise its limit");
   await click("Clear ended");
 });
 

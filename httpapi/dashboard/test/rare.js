@@ -1,8 +1,8 @@
 // States that four nodes cannot produce in seconds. These tests edit the real answers on their way to the page.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { act, card, check, click, fill, open, page, row, see } from "./browser.js";
-import { eventually, get } from "./cluster.js";
+import { act, button, card, check, click, fill, open, page, row, see } from "./browser.js";
+import { eventually, get, nodes } from "./cluster.js";
 
 async function answer(path, edit) {
   const json = await eventually(async () => {
@@ -45,6 +45,35 @@ test("the overview names lost files and the forecast, and releases the storm bra
   await open("overview");
   for (const text of ["in 12 days", "tiercel workers", "/gone.bin"]) await see(text);
   await Promise.all([page.waitForResponse("**/storm-brake/release"), act("Release the brake", "Release")]);
+});
+
+test("a silent worker is not called healthy", async () => {
+  await answer("/cluster/status", () => ({
+    state: "degraded",
+    workers: { total: 4, healthy: 4 },
+    warnings: [{ code: "workers_silent", severity: "warning", text: "nothing is heard of a worker" }],
+  }));
+  await answer("/cluster/workers", ({ workers }) => ({
+    workers: [{ missed_heartbeats: 1, role: "voter" }, { role: "unknown" }].map((change, i) => ({
+      ...workers[i],
+      state: "healthy",
+      ...change,
+    })),
+  }));
+  await open("overview");
+  await see("not all workers answer");
+  await open("workers");
+  await see("1 silent");
+  await see("1 unknown");
+});
+
+test("the page works below the path of a proxy", async () => {
+  await page.route("**/*", (route) => {
+    const url = route.request().url();
+    return url.includes("/store/") ? route.continue({ url: url.replace("/store/", "/") }) : route.abort();
+  });
+  await open("files", { path: "/notes/a" }, { url: `${nodes[0].url}/store` });
+  await button("Download").first().waitFor();
 });
 
 test("a link lists its conflicts", async () => {

@@ -15,14 +15,28 @@ export class ApiError extends Error {
 
 export const hasCode = (error: unknown, code: ApiError["code"]) => error instanceof ApiError && error.code === code;
 
-/** Reads the body of a failed request, which may come from a proxy. */
-export function errorOf(body: string): ApiError {
+/** A proxy may serve the node below a path of its own. */
+export const root = new URL(".", location.origin + location.pathname).href.slice(0, -1);
+
+// A browser does not tell a page why a connection has failed.
+const noAnswer = `The node does not answer${location.protocol === "https:" ? ", or its certificate is not valid" : ""}.`;
+
+/** Returns undefined if the text is not JSON, as the pages of a proxy are. */
+export function jsonOf<T>(text: string): T | undefined {
   try {
-    const { error } = JSON.parse(body) as Schema<"Error">;
-    return new ApiError(error.code, error.message);
+    return JSON.parse(text) as T;
   } catch {
-    return new ApiError("no_answer", "The node does not answer.");
+    return undefined;
   }
+}
+
+/** Reads the body of a failed request, which may come from a proxy. */
+export function errorOf(body: string, status = 0): ApiError {
+  const error = jsonOf<Schema<"Error">>(body)?.error;
+  if (error?.message) return new ApiError(error.code, error.message);
+  if (!status) return new ApiError("no_answer", noAnswer);
+  const advice = status === 413 ? " Raise its limit on the size of requests." : "";
+  return new ApiError("no_answer", `A proxy has answered in place of the node, with status ${status}.${advice}`);
 }
 
 export function queryText(query: object = {}): string {
@@ -40,11 +54,14 @@ export function urlOf(route: Route, id: string | number = "", query?: object): s
   const encoded = route.endsWith("{path}")
     ? String(id).split("/").slice(1).map(encodeURIComponent).join("/")
     : encodeURIComponent(id);
-  return base + route.replace(/{\w+}/, () => encoded) + queryText(query);
+  return root + base + route.replace(/{\w+}/, () => encoded) + queryText(query);
 }
 
 export function credentials(tenant?: string): Record<string, string> {
-  return { ...(token.peek() && { Authorization: `Bearer ${token.peek()}` }), ...(tenant && { "X-Tenant-ID": tenant }) };
+  return {
+    ...(token.peek() && { Authorization: `Bearer ${token.peek()}` }),
+    ...(tenant && { "X-Tenant-ID": encodeURIComponent(tenant) }),
+  };
 }
 
 /** Calls an operation of the API and returns its answer. It throws an ApiError. */
@@ -67,10 +84,11 @@ export async function fetchJson<T>(url: string, init: RequestInit = { method: "g
     response = await fetch(url, { ...init, cache: "no-store", signal });
     text = await response.text();
   } catch {
-    throw new ApiError("no_answer", `The node does not answer.${reads ? "" : " The change may have been made."}`);
+    throw new ApiError("no_answer", `${noAnswer}${reads ? "" : " The change may have been made."}`);
   }
-  if (response.ok) return (text ? JSON.parse(text) : undefined) as T;
-  const error = errorOf(text);
+  const answer = jsonOf<T>(text);
+  if (response.ok && (!text || answer !== undefined)) return answer as T;
+  const error = errorOf(text, response.status);
   if (error.code === "unauthenticated" && sentToken === token.peek()) signOut(sentToken && error.message);
   throw error;
 }

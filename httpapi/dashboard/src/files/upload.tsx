@@ -1,6 +1,6 @@
 // Uploads run one after another, and continue while the user visits other pages.
 import { signal } from "@preact/signals";
-import { checkSegments, credentials, errorOf, urlOf } from "../api/client";
+import { checkSegments, credentials, errorOf, jsonOf, urlOf } from "../api/client";
 import { refresh } from "../api/poll";
 import { identity } from "../api/session";
 import { bytes, messageOf, plural, visible } from "../format";
@@ -35,9 +35,12 @@ function sendNext() {
   for (const header of Object.entries(upload.headers)) request.setRequestHeader(...header);
   request.upload.onprogress = ({ loaded }) => update(upload, { sentBytes: loaded });
   request.onload = request.onerror = () => {
-    if (request.status === 200 || request.status === 201) return update(upload, { state: "stored" });
+    // The sign-in page of a proxy has the status 200, too. Only a receipt proves that the file is stored.
+    if (jsonOf<{ etag?: string }>(request.responseText)?.etag) return update(upload, { state: "stored" });
     const problem =
-      request.status === 412 ? "A file with this path exists already." : messageOf(errorOf(request.responseText));
+      request.status === 412
+        ? "A file with this path exists already."
+        : messageOf(errorOf(request.responseText, request.status));
     update(upload, { state: "failed", problem });
   };
   request.onloadend = sendNext;

@@ -44,12 +44,15 @@ export function Overview() {
   );
 }
 
-function sentence({ state, workers, replication }: Status): string {
+function sentence({ state, workers, replication, warnings }: Status): string {
   if (state === "no_master") return "The cluster has no master and takes no writes.";
   if (state === "read_only") return "The cluster is read-only: it serves reads and refuses writes.";
   const debt = Object.values(replication?.debt_bytes ?? {}).reduce((a, b) => a + b, 0);
   const facts = [];
-  if (workers?.healthy != null)
+  // A worker is silent long before its missed heartbeats change its state.
+  if (workers?.healthy === workers?.total && warnings.some((w) => w.code === "workers_silent"))
+    facts.push("not all workers answer");
+  else if (workers?.healthy != null)
     facts.push(`${count(workers.healthy)} of ${plural(workers.total, "worker is", "workers are")} up`);
   if (debt) facts.push(`${bytes(debt)} of copies are missing`);
   return `The cluster is ${state}${facts.length ? ": " : ""}${facts.join(", and ")}.`;

@@ -1,5 +1,5 @@
 // The settings and their descriptions come from the node's OpenAPI document, so a new one needs no change here.
-import { call, fetchJson } from "../api/client";
+import { call, fetchJson, root } from "../api/client";
 import { useGet, usePoll } from "../api/poll";
 import { may } from "../api/session";
 import { exactBytes, parseBytes, parseNumber, words } from "../format";
@@ -62,7 +62,7 @@ const edit = (section: string, settings: Setting[], version?: number): Question 
   },
 });
 
-const loadDocument = () => fetchJson<{ components: { schemas: { Config: Described } } }>("/openapi.json");
+const loadDocument = () => fetchJson<{ components: { schemas: { Config: Described } } }>(`${root}/openapi.json`);
 
 export function Settings() {
   const described = usePoll("document", loadDocument, 3_600_000);

@@ -5,10 +5,16 @@ import { bytes, diskName, millis, percent, tierName, time, words } from "../form
 import { Badge, Card, DiskUsage, Facts, Loaded, Notice, Page, Table } from "../ui";
 import { WorkerActions } from "./worker-actions";
 
+/** The logged state stays "healthy" during the first missed heartbeats, and while no master counts them. */
+export function healthOf({ state, role, missed_heartbeats }: Schema<"Worker">): string {
+  if (state !== "healthy") return state;
+  return role === "unknown" ? "unknown" : missed_heartbeats > 0 ? "silent" : state;
+}
+
 export function WorkerState({ worker }: { worker: Schema<"Worker"> }) {
   return (
     <span class="actions">
-      <Badge state={worker.state} />
+      <Badge state={healthOf(worker)} />
       {worker.draining && <Badge state="draining" />}
       {worker.disk_error && <Badge state="disk_error" />}
     </span>

@@ -6,7 +6,7 @@ import { count, diskName, millis, percent, plural, words } from "../format";
 import { href, param } from "../route";
 import { Badge, Card, DiskUsage, Field, Loaded, Noted, Page, Table, toneOf } from "../ui";
 import { WorkerActions } from "./worker-actions";
-import { WorkerPage, WorkerState } from "./worker";
+import { healthOf, WorkerPage, WorkerState } from "./worker";
 
 type Worker = Schema<"Worker">;
 
@@ -14,7 +14,7 @@ const { compare } = new Intl.Collator("en", { numeric: true });
 const byPlace = (a: Worker, b: Worker) => compare(a.dc, b.dc) || compare(a.rack, b.rack) || compare(a.host, b.host);
 const rackOf = (w: Worker) => [w.dc, w.rack].filter(Boolean).join(" / ") || "No datacenter or rack named";
 const stateOf = (w: Worker) =>
-  w.state !== "healthy" ? w.state : w.disk_error ? "disk_error" : w.draining ? "draining" : "healthy";
+  healthOf(w) !== "healthy" ? healthOf(w) : w.disk_error ? "disk_error" : w.draining ? "draining" : "healthy";
 
 export const Workers = () => (param("id") ? <WorkerPage id={param("id")} /> : <AllWorkers />);
 

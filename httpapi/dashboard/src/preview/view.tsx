@@ -31,7 +31,7 @@ export function Preview({
     }
     worker.onmessage = ({ data }) => end(data);
     worker.onerror = () => end({ problem: "No preview. The file could not be read." });
-    const url = location.origin + urlOf("/files/{path}", path, { version });
+    const url = urlOf("/files/{path}", path, { version });
     worker.postMessage({ url, path, size, headers: { ...credentials(tenant), "If-Match": etag } } satisfies Order);
     return end;
   }, []);

@@ -7,7 +7,18 @@ import { Empty, type Content } from "./layout";
 const states = {
   good: ["healthy", "done", "active", "in_sync", "chosen", "current", "enabled", "complete", "stored"],
   info: ["info", "running", "master", "syncing", "copying", "comparing", "switching", "draining"],
-  warning: ["warning", "degraded", "paused", "held", "conflict", "refused", "blocked", "suspended", "incomplete"],
+  warning: [
+    "warning",
+    "degraded",
+    "silent",
+    "paused",
+    "held",
+    "conflict",
+    "refused",
+    "blocked",
+    "suspended",
+    "incomplete",
+  ],
   critical: [
     "critical",
     "unreachable",
