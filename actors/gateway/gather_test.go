@@ -12,7 +12,7 @@ import (
 )
 
 func TestPut_ManySmallWritersShareOneGroupAndDoNotWaitLongForOneThatHasGone(t *testing.T) {
-	r := newWriteRig(t)
+	r, gap := newWriteRig(t), 100*time.Microsecond
 	// round lets writers come one after the other, and returns the sizes of their groups.
 	round := func(writers, bytes int) (groups []int) {
 		r.grants, r.commits = nil, nil
@@ -20,7 +20,7 @@ func TestPut_ManySmallWritersShareOneGroupAndDoNotWaitLongForOneThatHasGone(t *t
 			f := file(fmt.Sprint("/", i), 0)
 			f.SizeBytes = uint64(bytes)
 			r.send(&messages.Put{Header: &messages.Header{}, File: f, Body: make([]byte, bytes)})
-			r.world.Run(100 * time.Microsecond)
+			r.world.Run(gap)
 		}
 		r.world.Run(2 * pace.MaxGroupDelay)
 		require.Len(t, r.commits, writers, "no write waits for longer than its delay")
@@ -39,7 +39,39 @@ func TestPut_ManySmallWritersShareOneGroupAndDoNotWaitLongForOneThatHasGone(t *t
 	require.Equal(t, []int{12}, round(12, 10))
 	require.Equal(t, []int{11}, round(11, 10))
 	require.Equal(t, []int{10}, round(10, 10))
+	require.Equal(t, []int{8, 2}, round(10, smallWriteBytes), "full by bytes")
 	require.Equal(t, []int{1, 1}, round(2, smallWriteBytes+1), "large bodies gain nothing")
+	gap = pace.MaxGroupDelay / 4
+	require.Less(t, round(10, 10)[0], 7, "later writers do not prolong the wait")
 	r.world.Run(3 * sweepEvery)
 	require.Equal(t, []int{1, 1}, round(2, 10), "the others have gone")
+}
+
+func durableWrite(on ...string) *op {
+	return &op{file: file("/a", 0), volume: 1, extent: &messages.Extent{}, members: []string{"a", "b"}, durableOn: on}
+}
+
+func TestVolumeOf_OnlyEqualWritesShareARow(t *testing.T) {
+	for name, change := range map[string]func(*Gateway, *op){
+		"volume":     func(_ *Gateway, o *op) { o.volume++ },
+		"generation": func(_ *Gateway, o *op) { o.extent.Generation++ },
+		"members":    func(_ *Gateway, o *op) { o.members[1] = "c" },
+		"copies":     func(_ *Gateway, o *op) { o.durableOn[0] = "b" },
+		"master":     func(g *Gateway, _ *op) { g.master = &messages.MasterReady{} },
+	} {
+		g, next := &Gateway{}, durableWrite("a")
+		first := g.volumeOf(durableWrite("a"))
+		require.Same(t, first, g.volumeOf(next))
+		change(g, next)
+		require.NotSame(t, first, g.volumeOf(next), "shared despite other %s", name)
+	}
+}
+
+func TestVolumeOf_AnUploadLeavesTheRowOfOtherWritesAlone(t *testing.T) {
+	g, u := &Gateway{}, &upload{}
+	answered := g.volumeOf(durableWrite("a", "b"))
+	u.hold(g.volumeOf(durableWrite("a", "b")))
+	u.hold(g.volumeOf(durableWrite("a")))
+	require.False(t, u.volumes[0].Members[1].Verified)
+	require.True(t, answered.Members[1].Verified, "the answer to another write was changed")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -36,7 +37,7 @@ type upload struct {
 func (u *upload) hold(v *messages.VolumeRow) {
 	at := slices.IndexFunc(u.volumes, func(known *messages.VolumeRow) bool { return known.Id == v.Id })
 	if at < 0 {
-		u.volumes = append(u.volumes, v)
+		u.volumes = append(u.volumes, proto.CloneOf(v)) // other writes share v
 		return
 	}
 	for _, m := range u.volumes[at].Members {

@@ -115,7 +115,7 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 // volumeOf describes the volume that holds the content of a write, as it was when that
 // became durable.
 func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
-	// The writes of one group commit share the row.
+	// The writes of one group commit share the row, so nobody may change it.
 	if last := &g.described; last.master == g.master && last.row.GetId() == o.volume &&
 		last.row.GetGeneration() == o.extent.Generation && slices.Equal(last.members, o.members) && slices.Equal(last.durableOn, o.durableOn) {
 		return last.row

@@ -56,3 +56,31 @@ func TestEvents_TheNewestAreKeptAndCountedOnAfterARestart(t *testing.T) {
 	assert.Empty(t, eventIDs(r.c, new(^uint64(0)), 2))
 	assert.Len(t, eventIDs(r.c, nil, 5000), events.MaxPage)
 }
+
+func TestEvents_AChangeIsRecordedOnce(t *testing.T) {
+	r := newRig(t)
+	records := func(cmd *messages.Command, want ...messages.EventRow_Kind) {
+		t.Helper()
+		before := r.c.Events(&messages.EventQuery{}).Newest
+		r.mustDo(cmd)
+		var got []messages.EventRow_Kind
+		for _, e := range r.c.Events(&messages.EventQuery{After: &before, Limit: 9}).Events {
+			got = append(got, e.Kind)
+		}
+		assert.Equal(t, want, got)
+	}
+	brake := func(engaged bool) *messages.Command {
+		set := &messages.SetStormBrake{Brake: &messages.StormBrake{Engaged: engaged, Reason: "a test"}}
+		return &messages.Command{Kind: &messages.Command_SetStormBrake{SetStormBrake: set}}
+	}
+	records(register("n-1", nil), messages.EventRow_WORKER_JOINED)
+	records(register("n-1", func(w *messages.WorkerRow) { w.Incarnation++ }), messages.EventRow_WORKER_RESTARTED)
+	records(brake(true), messages.EventRow_BRAKE_ENGAGED)
+	records(brake(true))
+	records(brake(false), messages.EventRow_BRAKE_RELEASED)
+	records(brake(false))
+	records(r.putIn(1, "/a", 10))
+	records(r.putIn(2, "/b", 10))
+	records(reopen(1, 1, 0), messages.EventRow_CONTENT_LOST)
+	records(reopen(2, 1, 0))
+}

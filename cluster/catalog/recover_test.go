@@ -156,3 +156,22 @@ func TestSystemTenant_HasFilesAndIsLeftOutOfTheTotals(t *testing.T) {
 	assert.Empty(t, r.c.Verify())
 	assert.Error(t, model.CheckTenant(model.SystemTenant), "no client can name it")
 }
+
+func TestApplyFound_TakesOnlyWhatAReopenedVolumeHasKept(t *testing.T) {
+	for name, change := range map[string]func(*messages.PutFile){
+		"kept":               func(*messages.PutFile) {},
+		"cut off":            func(p *messages.PutFile) { p.Extents[0].Offset++ },
+		"a later generation": func(p *messages.PutFile) { p.Extents[0].Generation = 3 },
+		"another tier":       func(p *messages.PutFile) { p.File.Tier = 2 },
+	} {
+		r := newRig(t)
+		late, found := r.put("/late", 10), r.put("/found", 10)
+		r.mustDo(reopen(1, 1, r.ends[1]))
+		change(found.GetPutFile())
+		r.index++
+		res, err := r.c.ApplyFound(r.index, found)
+		require.NoError(t, err)
+		assert.Equal(t, name == "kept", res.Code == "", "%s: %s", name, res.Message)
+		r.refuses(model.CodeVolumeSealed, late)
+	}
+}

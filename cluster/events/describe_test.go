@@ -34,3 +34,23 @@ func TestRepeats_OneBadDiskIsOneEventAMinute(t *testing.T) {
 	assert.False(t, Repeats(damaged("a", 1), damaged("b", 2)))
 	assert.False(t, Repeats(nil, damaged("a", 1)))
 }
+
+func TestRepeats_HidesNoOtherKindOfEvent(t *testing.T) {
+	lost := &messages.EventRow{Kind: messages.EventRow_CONTENT_LOST}
+	quota := &messages.EventRow{Kind: messages.EventRow_QUOTA_SET}
+	assert.True(t, Repeats(lost, lost))
+	assert.False(t, Repeats(quota, lost), "a loss is hidden")
+	assert.False(t, Repeats(quota, quota))
+}
+
+func TestRoutine_IsOnlyTheStartAndEndOfACompaction(t *testing.T) {
+	for kind := range messages.JobKind_name {
+		e := &messages.EventRow{Kind: messages.EventRow_JOB_STARTED, JobKind: messages.JobKind(kind)}
+		compaction := e.JobKind == messages.JobKind_COMPACTION
+		assert.Equal(t, compaction, Routine(e))
+		for state := range jobStates {
+			e.Kind, e.JobState = messages.EventRow_JOB_CHANGED, state
+			assert.Equal(t, compaction && state == messages.JobState_DONE, Routine(e), "%v", e)
+		}
+	}
+}

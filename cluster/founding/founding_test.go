@@ -73,3 +73,10 @@ func TestDecide_ReportsNodesOfDifferentClusters(t *testing.T) {
 	_, err = Decide("", addresses, r)
 	assert.Equal(t, model.CodeConflict, model.CodeOf(err), "two clusters")
 }
+
+func TestDecide_RefusesAnotherListOfTheSameLength(t *testing.T) {
+	addresses, r := waiting("b", "c", "d")
+	r[2].Join = []string{"a", "c", "d"} // an init at d would choose a
+	_, err := Decide("", addresses, r)
+	assert.Equal(t, model.CodeConflict, model.CodeOf(err))
+}

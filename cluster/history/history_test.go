@@ -87,3 +87,45 @@ func TestFullAt_SaysNothingWhenItCannotKnow(t *testing.T) {
 		}
 	}
 }
+
+func TestHistory_ANewMasterAsksForOlderPointsUntilItHasAnHour(t *testing.T) {
+	var master, follower, empty History
+	follower.add(0, 60)
+	assert.True(t, master.Answer(follower.Report(nil)).GetWantsOlder())
+	master.add(60, 62)
+	follower.Follow(master.Points())
+	assert.False(t, master.Answer(empty.Report(nil)).GetWantsOlder())
+	assert.True(t, master.Answer(follower.Report(nil)).GetWantsOlder())
+	master.add(62, 63)
+	master.Backfill(follower.Points())
+	assert.Equal(t, []int{63, 3}, []int{len(master.hour), len(master.day)})
+	assert.EqualValues(t, 62, newest(master.day).Files)
+	master.add(63, 400)
+	assert.False(t, master.Answer(follower.Report(nil)).GetWantsOlder())
+}
+
+func TestAddTraffic_SumsCountsAndKeepsTheLongest(t *testing.T) {
+	more := []*messages.RequestCounts{{Errors: 1, Bytes: 10, LongestMicros: 7}}
+	sum := AddTraffic(AddTraffic(nil, more), more)[0]
+	assert.EqualValues(t, 2, sum.Errors)
+	assert.EqualValues(t, 20, sum.Bytes)
+	assert.EqualValues(t, 7, sum.LongestMicros)
+	sum.Durations = []uint64{2}
+	assert.Equal(t, 7*time.Microsecond, Quantile(sum, 0.99))
+}
+
+func TestFullAt_CountsOnlyTheDisksOfTheType(t *testing.T) {
+	var day Series
+	now := midnight
+	for i := range uint64(leastPoints) {
+		now = now.Add(Day.Step)
+		disks := []*messages.HistoryPoint_Disks{{Type: "ssd", UsedBytes: 100 * i}, {Type: "hdd", UsedBytes: 400 * i}}
+		day = append(day, &messages.HistoryPoint{AtUnixMs: now.UnixMilli(), Disks: disks})
+	}
+	for diskType, want := range map[string]time.Duration{"ssd": 10 * time.Hour, AllDisks: 2 * time.Hour} {
+		at, _ := FullAt(day, diskType, 12_000, now)
+		assert.WithinDuration(t, now.Add(want), at, time.Second, diskType)
+	}
+	_, known := FullAt(day, AllDisks, 12_000, midnight)
+	assert.False(t, known, "the points are from the future")
+}

@@ -39,3 +39,15 @@ func TestGrouping_DelaysOnlyWhileMoreWritersAreExpected(t *testing.T) {
 		assert.InDelta(t, c.want, g.Delay(c.writes, c.bytes), float64(time.Microsecond), c.name)
 	}
 }
+
+func TestGrouping_OneStalledWriteChangesLittle(t *testing.T) {
+	var g Grouping
+	for range groupSiblings + 1 {
+		g.Arrived()
+	}
+	g.Ended(time.Minute)
+	g.Age()
+	g.Age()
+	assert.Positive(t, g.Delay(1, 0), "writers that are still under way count")
+	assert.Less(t, g.Delay(1, 0), MaxGroupDelay/4)
+}

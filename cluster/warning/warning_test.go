@@ -1,6 +1,7 @@
 package warning
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -18,4 +19,16 @@ func TestReport_KeepsTheWorstAndIsReadByOlderPrograms(t *testing.T) {
 
 	older := In(&messages.CapacityReport{Notices: report.Notices})[0]
 	assert.Equal(t, []string{"other", "n-1: bad ?"}, []string{older.Code, older.Text})
+}
+
+func TestNewf_CutsALongTextToValidUTF8(t *testing.T) {
+	fits := strings.Repeat("a", maxTextBytes-1)
+	w := Kind{Command: "ls DIR"}.With("DIR", "\xff").Newf("%sé and more", fits)
+	assert.Equal(t, []string{fits + "?", "ls ?"}, []string{w.Text, w.Command})
+}
+
+func TestOnNode_LeavesTheReportAlone(t *testing.T) {
+	reported := ClockWrong.Each("late")
+	OnNode("n-1", reported)
+	assert.Equal(t, []string{"late"}, Texts(reported))
 }

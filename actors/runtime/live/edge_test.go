@@ -159,3 +159,24 @@ func BenchmarkEdge_Ask(b *testing.B) {
 		})
 	})
 }
+
+func TestEdge_ABudgetEndsOnlyItsOwnQuestion(t *testing.T) {
+	n := start(t, live.Config{Node: "n-a"})
+	silent := spawn(t, n, "silent", always(func(*runtime.Context, any) {}))
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	unlimited := make(chan error, 1)
+	go func() {
+		_, err := n.Edge().Ask(ctx, silent, ask("/a"))
+		unlimited <- err
+	}()
+	m, began := ask("/b"), time.Now()
+	m.Header.BudgetMs = 50
+	_, err := n.Edge().Ask(ctx, silent, m)
+	require.NoError(t, ctx.Err(), "the budget did not end the question")
+	assert.ErrorIs(t, err, context.DeadlineExceeded)
+	assert.Greater(t, time.Since(began), time.Second, "the actor gets a margin for its own, more exact error")
+	cancel()
+	assert.ErrorIs(t, <-unlimited, context.Canceled)
+	assert.Zero(t, n.Stats().PendingAsks)
+}
