@@ -48,17 +48,6 @@ func (c *call) uploadNamed(tenant, name string, record *messages.FileRow) *uploa
 func (u *upload) id() string         { return u.Upload + "-" + strconv.FormatUint(u.record.GetVersion(), 10) }
 func (u *upload) recordPath() string { return model.UploadsDir + u.Upload }
 
-// load reads the record as a quorum sees it. It is nil if there is none.
-func (u *upload) load(ctx context.Context) error {
-	page, err := u.Store.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Tenant: u.Tenant, Prefix: u.recordPath(), Limit: 1,
-	})
-	if u.record = nil; len(page.GetFiles()) > 0 {
-		u.record = page.Files[0].Row
-	}
-	return err
-}
-
 // parts returns the parts that have arrived, without those that an earlier upload of the same name has left.
 func (u *upload) parts(ctx context.Context) (own []*messages.ListedFile, err error) {
 	all, _, err := u.List(ctx, 0, model.MaxComposeParts)
@@ -115,7 +104,7 @@ func (c *call) findUpload() (*upload, error) {
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
 	u := c.uploadNamed(tenant, id[1], nil)
-	if err := u.load(ctx); err != nil {
+	if u.record, err = u.Record(ctx); err != nil {
 		return nil, err
 	}
 	if u.record == nil || u.id() != id[0] {
@@ -134,11 +123,11 @@ func (c *call) beginUpload() error {
 	defer cancel()
 	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(req.IdempotencyKey, rand.Text())))
 	u, status := c.uploadNamed(req.Tenant, uploadMark+hex.EncodeToString(name[:16]), nil), fasthttp.StatusOK
-	for err = u.load(ctx); err == nil && u.record == nil; {
+	for u.record, err = u.Record(ctx); err == nil && u.record == nil; {
 		if u.record, err = c.storeRecord(ctx, *req, u.recordPath()); err == nil {
 			status = fasthttp.StatusCreated
 		} else if model.CodeOf(err) == model.CodePreconditionFailed { // another request was faster
-			err = u.load(ctx)
+			u.record, err = u.Record(ctx)
 		}
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/multipart"
 	"tiercel/messages"
 )
 
@@ -88,5 +89,38 @@ func TestUpload_IsNotCompletedWithAGapOrOtherContent(t *testing.T) {
 		`2`: "part 2 has not arrived", `1,"checksum_crc32c":"mnG7TA=="`: "their checksum_crc32c",
 	} {
 		assert.Contains(t, string(w.do("POST", at, strings.NewReader(`{"path":"/a","size_bytes":`+rest+`}`)).body), want)
+	}
+}
+
+// afterList is a store that calls a function after each listing.
+type afterList struct {
+	multipart.Store
+	then func()
+}
+
+func (s afterList) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+	defer s.then()
+	return s.Store.List(ctx, req)
+}
+
+func TestUpload_KeepsItsPartsWhileAnEarlierOneWithItsKeyIsRemoved(t *testing.T) {
+	for begins := range 3 { // after this many listings of the removal
+		w := inMemory(t, Config{})
+		name, _, _ := strings.Cut(w.resume("1", "2").UploadID, "-")
+		_, err := w.gw.Delete(t.Context(), model.DefaultTenant, model.UploadsDir+name, nil)
+		require.NoError(t, err)
+		steps := 0
+		step := func() {
+			if steps == begins {
+				w.resume("1")
+			}
+			steps++
+		}
+		step()
+		old := multipart.Parts{Store: afterList{w.gw, step}, Tenant: model.DefaultTenant, Upload: name}
+		require.NoError(t, old.Remove(t.Context()))
+		assert.Len(t, w.resume().Parts, 1, "the acknowledged part, sent after %d listings", begins)
+		_, err = w.gw.find(model.DefaultTenant, old.Path(2))
+		assert.Error(t, err, "the part of the earlier upload")
 	}
 }

@@ -1,7 +1,6 @@
 package multipart
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -56,21 +55,45 @@ func (p Parts) List(ctx context.Context, behind int32, most int) (parts []*messa
 	}
 }
 
-// Remove deletes the parts that are left of an upload that has ended. Parts that it misses expire within minutes.
+// Record returns the record of the upload as a quorum sees it, or nil if there is none.
+func (p Parts) Record(ctx context.Context) (record *messages.FileRow, err error) {
+	at := model.UploadsDir + p.Upload
+	page, err := p.Store.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: p.Tenant, Prefix: at, Limit: 1,
+	})
+	if files := page.GetFiles(); len(files) > 0 && files[0].Path == at {
+		record = files[0].Row
+	}
+	return record, err
+}
+
+// Remove deletes the parts that are left of an upload that has ended. Parts that it misses expire later. Another upload
+// may take the same name at any moment, and keeps its parts.
 func (p Parts) Remove(ctx context.Context) error {
 	parts, _, err := p.List(ctx, 0, model.MaxComposeParts)
+	if err != nil || len(parts) == 0 {
+		return err
+	}
+	next, err := p.Record(ctx) // after the listing: an upload that begins later has no part in it
+	if err != nil {
+		return err
+	}
 	deletes, failed := errgroup.WithContext(context.WithoutCancel(ctx))
 	deletes.SetLimit(deletesAtOnce)
 	for _, part := range parts {
 		if failed.Err() != nil {
 			break
 		}
+		if next != nil && part.Row.Version > next.Version {
+			continue
+		}
 		deletes.Go(func() error {
-			if _, err := p.Store.Delete(ctx, p.Tenant, part.Path, nil); model.CodeOf(err) != model.CodeNotFound {
+			_, err := p.Store.Delete(ctx, p.Tenant, part.Path, &messages.Conditions{Versions: []uint64{part.Row.Version}})
+			if code := model.CodeOf(err); code != model.CodeNotFound && code != model.CodePreconditionFailed {
 				return err
 			}
 			return nil
 		})
 	}
-	return cmp.Or(err, deletes.Wait())
+	return deletes.Wait()
 }
