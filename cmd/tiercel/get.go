@@ -27,7 +27,8 @@ A file gets its name only when all of it is there and its checksum is right. An 
 file of that name gets the new content and keeps its mode, owner and links. A DST that is
 a pipe or device is written to. An interrupted large download goes on where it stopped,
 also in the next run. Nothing below SRC is ever written outside of DST.
-Files that 'tiercel put' has stored get their modification time back, new ones also their mode.
+Files that 'tiercel put' has stored get their modification time back, new ones also their mode,
+as far as the umask allows.
 
 In a directory with versioning ('tiercel versioning --help'), --at fetches the files as they
 were at one moment, whatever is written meanwhile.`,

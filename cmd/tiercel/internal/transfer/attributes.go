@@ -54,12 +54,19 @@ func storedTime(meta map[string]string) (time.Time, bool) {
 	return time.Unix(seconds, int64(nanoseconds)), err == nil && malformed == nil
 }
 
-// restoreMode gives a new file its stored permissions, before it gets its name.
+// restoreMode gives a new file its stored permissions, before it gets its name. It obeys the umask, as cp does.
 func (p *part) restoreMode(meta map[string]string) error {
-	if mode, ok := storedMode(meta); ok && p.old == nil {
-		return p.file.Chmod(mode)
+	mode, ok := storedMode(meta)
+	if !ok || p.old != nil {
+		return nil
 	}
-	return nil
+	created, err := p.file.Stat() // its mode is what the umask has left of 0666
+	if err != nil {
+		return err
+	}
+	allowed := created.Mode().Perm()
+	allowed |= (allowed & 0o444) >> 2 // users who may read may execute
+	return p.file.Chmod(mode & allowed)
 }
 
 // restoreTime gives the file its stored modification time.

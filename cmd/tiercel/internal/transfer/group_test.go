@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -69,21 +70,23 @@ func TestPut_WorksWithAnOlderServer(t *testing.T) {
 }
 
 func TestGet_RestoresModesAndTimes(t *testing.T) {
+	const umask = 0o027
+	defer syscall.Umask(syscall.Umask(umask))
 	s, out, at := clienttest.New(t), t.TempDir(), time.Unix(1e9, 5000)
-	modes := map[string]fs.FileMode{"script": 0o750, "read-only": 0o444, "large": 0o600}
+	modes := map[string]fs.FileMode{"script": 0o777, "read-only": 0o444, "large": 0o600}
 	dir := write(t, map[string]string{"script": "1", "read-only": "2", "large": strings.Repeat("3", groupedFile+1)})
 	for name, mode := range modes {
 		require.NoError(t, os.Chmod(filepath.Join(dir, name), mode))
 		require.NoError(t, os.Chtimes(filepath.Join(dir, name), at, at))
 	}
 	put(t, s, "/d", dir)
-	s.Tenants["default"]["/d/script"].Meta.Set("X-Meta-Permissions", "4750") // setuid is never restored
+	s.Tenants["default"]["/d/script"].Meta.Set("X-Meta-Permissions", "4777") // setuid is never restored
 	for range 2 {
 		require.Empty(t, get(t, s, "/d/", out).Failed)
 		for name, mode := range modes {
 			info, err := os.Stat(filepath.Join(out, name))
 			require.NoError(t, err)
-			assert.Equal(t, mode, info.Mode(), name)
+			assert.Equal(t, mode&^umask, info.Mode(), name)
 			assert.True(t, at.Equal(info.ModTime()), "%s: %s", name, info.ModTime())
 		}
 	}

@@ -70,7 +70,7 @@ func (g *getter) storedReadOnly(ctx context.Context, file api.File, old fs.FileI
 	}
 	info, err := g.c.Head(ctx, file.Path)
 	mode, ok := storedMode(info.Meta)
-	return err == nil && ok && mode == old.Mode().Perm()
+	return err == nil && ok && mode&0o200 == 0
 }
 
 // finish puts a file in place with its stored mode and time. Some file systems keep neither, which is no failure.
