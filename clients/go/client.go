@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -62,7 +63,7 @@ type Client struct {
 	agent   string
 	words   *strings.Replacer
 	http    *http.Client
-	met     atomic.Bool // the server has answered at least once
+	met     atomic.Bool // a server has accepted a connection, so the address is right
 }
 
 // New checks the options and makes a client; it does not connect. The error is
@@ -201,6 +202,10 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	u := *k.server
 	u.Path, u.RawPath = basePath+k.path, basePath+escapePath(k.path)
 	u.RawQuery = k.query.Encode()
+	if !c.met.Load() {
+		connected := func(httptrace.GotConnInfo) { c.met.Store(true) }
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: connected})
+	}
 	req, err := http.NewRequestWithContext(ctx, k.method, u.String(), body)
 	if err != nil {
 		return nil, model.Errorf(model.CodeInvalidArgument, k.op, "cannot make the request: %w", err)
@@ -228,7 +233,6 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	if err != nil {
 		return nil, c.transportError(ctx, k, err)
 	}
-	c.met.Store(true)
 	if c.learns {
 		c.learn()
 	}

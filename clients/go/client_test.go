@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -213,6 +214,40 @@ func TestFirstContact_WithNobodyThereFailsAtOnce(t *testing.T) {
 	_, err = c.Status(t.Context())
 	assert.Contains(t, Message(err), "gave up after")
 	assert.True(t, Unreachable(err))
+}
+
+func TestFirstContact_WaitsForAServerThatDiedBeforeItsAnswer(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			_, _ = conn.Read(make([]byte, 1))
+			_, _ = l.Close(), conn.Close()
+		}
+	}()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	retries := 0
+	count := func(error, time.Duration) {
+		if retries++; retries == 2 {
+			cancel()
+		}
+	}
+	c, err := New(Options{Server: l.Addr().String(), Timeout: time.Hour, BackOff: time.Millisecond, OnRetry: count})
+	require.NoError(t, err)
+	_, err = c.Status(ctx)
+	assert.GreaterOrEqual(t, retries, 2, "after the broken connection, and after the refused one: %v", err)
+}
+
+func TestUploadFile_RefusesAFileWithoutATrueSize(t *testing.T) {
+	c := newClient(t, clienttest.New(t), time.Minute)
+	for name, want := range map[string]string{os.DevNull: "no regular file", "/proc/version": "longer than"} {
+		if f, err := os.Open(name); err == nil { // not every system has /proc
+			_, err = c.UploadFile(t.Context(), "/a", f, PutOptions{})
+			assert.ErrorContains(t, err, want)
+			require.NoError(t, f.Close())
+		}
+	}
 }
 
 func TestGet_ResumesWhereTheConnectionBroke(t *testing.T) {

@@ -3,7 +3,9 @@ import multiprocessing
 import os
 import pathlib
 import pickle
+import socket
 import tempfile
+import threading
 import unittest
 from unittest import mock
 
@@ -71,6 +73,21 @@ class Files(unittest.TestCase):
             self.c.put("/files/../x", b"")
         with self.assertRaises(tiercel.Unavailable):
             tiercel.Client(f"127.0.0.1:{rig.free_port()}").get("/a")
+
+    def test_a_server_that_died_before_its_first_answer_is_waited_for(self) -> None:
+        listener = socket.create_server(("127.0.0.1", 0))
+        c = tiercel.Client(f"127.0.0.1:{listener.getsockname()[1]}")
+
+        def die() -> None:
+            with listener.accept()[0] as conn, listener:
+                conn.recv(1)
+
+        class WaitedTwice(Exception):
+            pass
+
+        threading.Thread(target=die).start()
+        with mock.patch("tiercel._calls.Backoff.wait", side_effect=[None, WaitedTwice]):
+            self.assertRaises(WaitedTwice, c.put, "/a", b"x")
 
     def test_conditional_writes(self) -> None:
         first = (

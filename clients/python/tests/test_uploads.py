@@ -38,6 +38,23 @@ class Uploads(unittest.TestCase):
         self.c.abort_upload(u.id)
         self.assertRaises(tiercel.NotFound, u.append, b"late")
 
+    def test_a_producer_that_continues_at_a_gap_stores_nothing_twice(self):
+        u = self.c.upload("/gap", "key")
+        for shard in (0, 2, 3):
+            u.put_part(shard + 1, b"%d" % shard)
+        u = self.c.upload("/gap", "key")
+        for shard in range(u.parts, 4):
+            self.assertRaises(tiercel.Conflict, u.complete)
+            u.append(b"%d" % shard)
+        u.append(memoryview(b"4-5-")[::2])
+        u.complete()
+        self.assertEqual(b"012345", self.c.get("/gap"))
+
+    def test_a_file_without_a_true_size_is_not_stored_as_an_empty_one(self):
+        for name in filter(os.path.exists, ("/dev/zero", "/proc/version")):
+            self.assertRaises(OSError, self.c.upload_file, "/sizeless", name)
+        self.assertRaises(tiercel.NotFound, self.c.get, "/sizeless")
+
     def test_a_file_resumes_with_the_parts_that_differ(self):
         with tempfile.TemporaryDirectory() as folder, mock.patch("tiercel.upload.PART_BYTES", 2):
             file = pathlib.Path(folder, "f")

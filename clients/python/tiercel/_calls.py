@@ -125,7 +125,8 @@ class Calls:
             elsewhere += 1
             if elsewhere < len(self.settings.servers):
                 continue
-            if not self.settings.met and isinstance(error, Unavailable) and not error.status:
+            met = self.settings.met or self.connections.accepted
+            if not met and isinstance(error, Unavailable) and not error.status:
                 raise error  # far more often a wrong address than a restart
             elsewhere = 0
             backoff.wait(error)

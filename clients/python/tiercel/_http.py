@@ -59,6 +59,7 @@ class Connections:
     def __init__(self, timeout: float, context: Optional[ssl.SSLContext]) -> None:
         self.timeout = timeout
         self.context = context
+        self.accepted = False  # a server has accepted a connection
         self._forget()
 
     def _forget(self) -> None:
@@ -112,6 +113,7 @@ class Connections:
         except OSError as e:
             conn.close()
             raise NotSent(f"cannot connect to {server}: {e.strerror or e}") from e
+        self.accepted = True
         conn.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return conn
 

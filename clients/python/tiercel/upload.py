@@ -7,6 +7,7 @@ import contextlib
 import hashlib
 import os
 import socket
+import stat
 from typing import TYPE_CHECKING, Any, Dict, Iterator, Mapping, Optional, Tuple, Union
 
 from ._calls import Calls, SourceError
@@ -30,11 +31,12 @@ class Upload:
         self.path: str = state["path"]
         self._calls, self._conditions = calls, conditions
         self._parts: Dict[int, Any] = {part["number"]: part for part in state.get("parts", ())}
+        self._appended: Optional[int] = None  # the number of the newest part, if append has stored it
 
     @property
     def parts(self) -> int:
         """How many parts have arrived without a gap. A producer continues from there."""
-        return next(n for n in range(len(self._parts) + 1) if n + 1 not in self._parts)
+        return next(n for n in range(len(self._parts) + 1) if n + 1 not in self._parts or n == self._appended)
 
     @property
     def size_bytes(self) -> int:
@@ -42,12 +44,22 @@ class Upload:
         return sum(self._parts[n + 1]["size_bytes"] for n in range(self.parts))
 
     def append(self, data: Union[bytes, bytearray, memoryview]) -> None:
-        """Stores the next part. When this returns, it is as durable as a file of the upload's tier."""
-        self.put_part(self.parts + 1, data)
+        """Stores the next part. When this returns, it is as durable as a file of the upload's tier.
+
+        `parts` grows by one, also when this fills a gap: the parts after the gap have to be appended again.
+        """
+        number = self.parts + 1
+        self._send(number, data)
+        self._appended = number
 
     def put_part(self, number: int, data: Union[bytes, bytearray, memoryview]) -> None:
         """Stores the part with a number from 1 to 10,000, unless it has arrived with the same SHA-256."""
-        content = memoryview(data).cast("B")
+        self._send(number, data)
+        self._appended = None
+
+    def _send(self, number: int, data: Union[bytes, bytearray, memoryview]) -> None:
+        view = memoryview(data)
+        content = view.cast("B") if view.c_contiguous and view.nbytes else memoryview(view.tobytes())
         digest = hashlib.sha256(content).digest()
         if self._parts.get(number, {}).get("sha256") != digest.hex():
             headers = {"Content-Digest": f"sha-256=:{base64.b64encode(digest).decode()}:"}
@@ -62,6 +74,10 @@ class Upload:
         """
         if not self._parts and last is None:
             self.append(b"")
+        if last is None and self._appended and self._appended < max(self._parts):
+            raise Conflict(
+                f"{self.path} has older parts after part {self._appended}; append them again, or name the last part"
+            )
         size = crc = 0
         for number in range(1, (max(self._parts) if last is None else last) + 1):
             part = self._parts.get(number)
@@ -90,6 +106,8 @@ def _cut(size: int) -> Iterator[Tuple[int, int]]:
 def upload_file(client: Client, path: str, source: Union[str, "os.PathLike[str]"], options: Dict[str, Any]) -> Receipt:
     key = hashlib.sha256(os.fsencode(socket.gethostname() + "\0" + os.path.abspath(source))).hexdigest()
     with open(source, "rb") as file:
+        if not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+            raise SourceError(f"{source} is no regular file, so its upload cannot resume; store it with put")
         try:
             upload = client.upload(path, key, **options)
         except Conflict as e:  # it was begun with other options
@@ -118,6 +136,9 @@ def _store(upload: Upload, file: Any) -> Receipt:
         after = os.fstat(file.fileno())
         if (after.st_size, after.st_mtime_ns) != (before.st_size, before.st_mtime_ns):
             raise SourceError(f"{file.name} changed while it was read, so it was not stored; upload it again")
+        file.seek(before.st_size)
+        if file.read(1):
+            raise SourceError(f"{file.name} is longer than its reported size, so it was not stored")
         try:
             return upload.complete(len(parts))
         except Conflict as e:
