@@ -27,7 +27,7 @@ func (c *call) readBatchOptions(q map[string]string, req *batchRequest) error {
 	}
 	if key != "" {
 		sum := sha256.Sum256([]byte(key))
-		req.key = base64.RawStdEncoding.EncodeToString(sum[:16]) + " " // the key of a PUT has no space
+		req.key = model.BatchKeyMark + base64.RawStdEncoding.EncodeToString(sum[:16])
 	}
 	if c.h.checksum != nil {
 		sum, err := parseChecksum(c.h.checksum)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -91,4 +92,13 @@ func TestBatchRead_CutsRanges(t *testing.T) {
 	for _, bad := range []string{``, `{},{}`, `null`, `{"offset":1}`, `{"offset_bytes":-1}`} {
 		wantError(t, read(bad), 400, "invalid_argument")
 	}
+}
+
+func TestBatch_MarksTheKeysOfItsItems(t *testing.T) {
+	w := inMemory(t, Config{})
+	w.gw.onItem = func(it *model.BatchItem) error {
+		assert.True(t, strings.HasPrefix(it.IdempotencyKey, model.BatchKeyMark), "%q", it.IdempotencyKey)
+		return nil
+	}
+	assert.Equal(t, 1, w.postBatch("", typeNDJSON, []byte(lineOf("/a", "x")), "Idempotency-Key: k").Stored)
 }

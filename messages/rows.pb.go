@@ -1058,6 +1058,7 @@ type TenantRow struct {
 	LimitBytes           int64                  `protobuf:"varint,3,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
 	Limited              bool                   `protobuf:"varint,4,opt,name=limited,proto3" json:"limited,omitempty"` // limit_bytes holds only if true
 	IdempotencyKeys      uint64                 `protobuf:"varint,5,opt,name=idempotency_keys,json=idempotencyKeys,proto3" json:"idempotency_keys,omitempty"`
+	BatchKeys            uint64                 `protobuf:"varint,7,opt,name=batch_keys,json=batchKeys,proto3" json:"batch_keys,omitempty"`                                       // how many of idempotency_keys belong to items of batches
 	VersionClock         *VersionClock          `protobuf:"bytes,6,opt,name=version_clock,json=versionClock,proto3" json:"version_clock,omitempty"`                               // empty: it never had versioning
 	UsedWhenLimitedBytes int64                  `protobuf:"varint,51,opt,name=used_when_limited_bytes,json=usedWhenLimitedBytes,proto3" json:"used_when_limited_bytes,omitempty"` // usage when the limit was set; usage never exceeds both this and the limit
 	unknownFields        protoimpl.UnknownFields
@@ -1125,6 +1126,13 @@ func (x *TenantRow) GetLimited() bool {
 func (x *TenantRow) GetIdempotencyKeys() uint64 {
 	if x != nil {
 		return x.IdempotencyKeys
+	}
+	return 0
+}
+
+func (x *TenantRow) GetBatchKeys() uint64 {
+	if x != nil {
+		return x.BatchKeys
 	}
 	return 0
 }
@@ -1603,6 +1611,7 @@ type IdempotencyRow struct {
 	Crc32C        uint32                 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Result        *CommandResult         `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
 	Index         uint64                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
+	Batch         bool                   `protobuf:"varint,6,opt,name=batch,proto3" json:"batch,omitempty"` // it counts in TenantRow.batch_keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1670,6 +1679,13 @@ func (x *IdempotencyRow) GetIndex() uint64 {
 		return x.Index
 	}
 	return 0
+}
+
+func (x *IdempotencyRow) GetBatch() bool {
+	if x != nil {
+		return x.Batch
+	}
+	return false
 }
 
 // worker row: w/<node>
@@ -3359,7 +3375,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"retired_at\x18\x0e \x01(\x04R\tretiredAt\x12$\n" +
 	"\x0esealed_unix_ms\x18\x0f \x01(\x03R\fsealedUnixMs\x12'\n" +
-	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\"\x9c\x02\n" +
+	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\"\xbb\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -3367,7 +3383,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vlimit_bytes\x18\x03 \x01(\x03R\n" +
 	"limitBytes\x12\x18\n" +
 	"\alimited\x18\x04 \x01(\bR\alimited\x12)\n" +
-	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x12=\n" +
+	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x12\x1d\n" +
+	"\n" +
+	"batch_keys\x18\a \x01(\x04R\tbatchKeys\x12=\n" +
 	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x125\n" +
 	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"m\n" +
 	"\fVersionClock\x12!\n" +
@@ -3410,14 +3428,15 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06tenant\x18\x04 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05begun\x18\x05 \x01(\x04R\x05begun\"\xa4\x01\n" +
+	"\x05begun\x18\x05 \x01(\x04R\x05begun\"\xba\x01\n" +
 	"\x0eIdempotencyRow\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\x121\n" +
 	"\x06result\x18\x04 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +
-	"\x05index\x18\x05 \x01(\x04R\x05index\"\x83\x04\n" +
+	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x14\n" +
+	"\x05batch\x18\x06 \x01(\bR\x05batch\"\x83\x04\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +

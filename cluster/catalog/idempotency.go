@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"strings"
+
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -27,26 +29,33 @@ func (c *Catalog) repeated(e entry, file *messages.FileAttributes) *messages.Com
 }
 
 // remember stores the result of a write under its idempotency key, and removes the tenant's oldest keys if there are
-// too many.
+// too many. Keys of batch items have a limit of their own, so that a few batches cannot evict the keys of all PUTs.
 func (c *Catalog) remember(e entry, file *messages.FileAttributes, res *messages.CommandResult) {
 	key, most := e.cmd.IdempotencyKey, uint64(c.cluster.IdempotencyKeysPerTenant)
 	if key == "" || most == 0 {
 		return
 	}
 	t := c.tenantOf(file.Tenant).row
-	for ; t.IdempotencyKeys >= most && c.halted == nil; t.IdempotencyKeys-- {
-		c.evictKey(file.Tenant)
+	batch := c.since(4) && strings.HasPrefix(key, model.BatchKeyMark)
+	held := t.IdempotencyKeys - t.BatchKeys
+	if batch {
+		held, t.BatchKeys = t.BatchKeys, min(t.BatchKeys+1, most)
+	}
+	for ; held >= most && c.halted == nil; held-- {
+		c.evictKey(file.Tenant, batch)
+		t.IdempotencyKeys--
 	}
 	t.IdempotencyKeys++
-	c.set(ageKey(file.Tenant, e.index), key)
-	c.setRow(idempotencyKey(file.Tenant, key), &messages.IdempotencyRow{
-		Path: file.Path, SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, Result: res, Index: e.index,
-	})
+	row := &messages.IdempotencyRow{
+		Path: file.Path, SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, Result: res, Index: e.index, Batch: batch,
+	}
+	c.set(ageKey(file.Tenant, row), key)
+	c.setRow(idempotencyKey(file.Tenant, key), row)
 }
 
-// evictKey removes the oldest idempotency key of a tenant.
-func (c *Catalog) evictKey(tenant string) {
-	prefix, age, key := agePrefix(tenant), "", ""
+// evictKey removes a tenant's oldest batch key, or its oldest other idempotency key.
+func (c *Catalog) evictKey(tenant string, batch bool) {
+	prefix, age, key := agePrefix(tenant, batch), "", ""
 	c.ascend(prefix, func(rest, value string) bool {
 		age, key = rest, value
 		return false

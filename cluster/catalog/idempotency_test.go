@@ -85,3 +85,39 @@ func TestIdempotencyKey_CapOfZeroKeepsNone(t *testing.T) {
 	r.mustDo(keyed("k", r.put("/b", 10)))
 	assert.Zero(t, r.ix.count("i/"))
 }
+
+// useKeys stores an empty file under each key that consists of mark and one of the letters.
+func (r *rig) useKeys(mark, letters string) {
+	for _, letter := range letters {
+		put := &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{File: file("/a", 0)}}}
+		r.mustDo(keyed(mark+string(letter), put))
+	}
+}
+
+func TestIdempotencyKey_BatchesAndPutsDoNotEvictEachOther(t *testing.T) {
+	r := newRig(t) // keeps 3
+	r.useKeys("", "a")
+	r.useKeys(model.BatchKeyMark, "12345")
+	assert.Equal(t, 1, r.ix.count("i/default\x00a"), "the key of the PUT")
+	r.useKeys("", "bcde")
+	assert.Equal(t, 6, r.ix.count("i/"))
+	r.refuses(model.CodeConflict, keyed(model.BatchKeyMark+"3", r.put("/other", 10)))
+	r.refuses(model.CodeConflict, keyed("c", r.put("/other", 10)))
+	assert.Empty(t, r.c.Verify())
+}
+
+func TestIdempotencyKey_BatchesShareTheLimitUntilVersion4(t *testing.T) {
+	r := emptyRig(t)
+	first := bootstrap()
+	first.GetBootstrap().ClusterVersion = 3
+	r.mustDo(first)
+	r.useKeys("", "a")
+	r.useKeys(model.BatchKeyMark, "123")
+	assert.Equal(t, 3, r.ix.count("i/"), "an older node would have another state")
+	r.mustDo(register("n-1", nil))
+	r.mustDo(raiseVersion(4))
+	r.useKeys(model.BatchKeyMark, "4567")
+	r.useKeys("", "bc")
+	assert.Equal(t, 6, r.ix.count("i/"))
+	assert.Empty(t, r.c.Verify())
+}

@@ -33,12 +33,24 @@ const (
 	prefixEvent       = "y/"
 )
 
-func fileKey(tenant, path string) string        { return prefixFile + tenant + "\x00" + path }
-func tenantKey(tenant string) string            { return prefixTenant + tenant }
-func workerKey(node string) string              { return prefixWorker + node }
-func idempotencyKey(tenant, key string) string  { return prefixIdempotency + tenant + "\x00" + key }
-func ageKey(tenant string, index uint64) string { return agePrefix(tenant) + hex(index, 16) }
-func agePrefix(tenant string) string            { return prefixAge + tenant + "\x00" }
+func fileKey(tenant, path string) string       { return prefixFile + tenant + "\x00" + path }
+func tenantKey(tenant string) string           { return prefixTenant + tenant }
+func workerKey(node string) string             { return prefixWorker + node }
+func idempotencyKey(tenant, key string) string { return prefixIdempotency + tenant + "\x00" + key }
+
+// batchAges puts the ages of batch keys after those of the tenant's other idempotency keys.
+const batchAges = "~"
+
+func ageKey(tenant string, row *messages.IdempotencyRow) string {
+	return agePrefix(tenant, row.Batch) + hex(row.Index, 16)
+}
+
+func agePrefix(tenant string, batch bool) string {
+	if batch {
+		return prefixAge + tenant + "\x00" + batchAges
+	}
+	return prefixAge + tenant + "\x00"
+}
 
 func ruleKey(tenant, prefix string) string { return prefixRule + tenant + "\x00" + prefix }
 func nullKey(tenant, path string) string   { return prefixNull + tenant + "\x00" + path }

@@ -147,6 +147,9 @@ func (a *audit) tenants() {
 			a.problem("tenant %q counts %d bytes, %d files, %d keys; the rows hold %d, %d, %d", name, t.row.UsedBytes,
 				t.row.Files, t.row.IdempotencyKeys, want.UsedBytes, want.Files, want.IdempotencyKeys)
 		}
+		if t.row.BatchKeys != want.BatchKeys {
+			a.problem("tenant %q counts %d batch keys; the rows hold %d", name, t.row.BatchKeys, want.BatchKeys)
+		}
 		delete(a.usage, name)
 	}
 	for name := range a.usage {

@@ -159,6 +159,7 @@ func (a *audit) manifestRow(key, rest, value string) {
 // ageRow checks the age of an idempotency key. In the order of keys, these rows follow all idempotency rows.
 func (a *audit) ageRow(key, rest, value string) {
 	tenant, index, ok := strings.Cut(rest, "\x00")
+	index, batch := strings.CutPrefix(index, batchAges)
 	if _, isIndex := parseHex(index, 16); !ok || !isIndex {
 		a.problem("row %q is not that of an age", key)
 	}
@@ -168,6 +169,9 @@ func (a *audit) ageRow(key, rest, value string) {
 	}
 	delete(a.ages, key)
 	sum(a.usage, tenant).IdempotencyKeys++
+	if batch {
+		sum(a.usage, tenant).BatchKeys++
+	}
 }
 
 func (a *audit) idempotencyRow(key, rest, value string) {
@@ -177,5 +181,5 @@ func (a *audit) idempotencyRow(key, rest, value string) {
 		a.problem("row %q is not that of an idempotency key", key)
 		return
 	}
-	a.ages[ageKey(tenant, row.Index)] = name
+	a.ages[ageKey(tenant, row)] = name
 }

@@ -25,3 +25,6 @@ type BatchItem struct {
 	ContentType, IdempotencyKey string
 	Meta                        map[string]string
 }
+
+// BatchKeyMark begins the idempotency key of a batch's item. The key of a PUT cannot contain a space.
+const BatchKeyMark = " "
