@@ -99,7 +99,7 @@ func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
 
 	o = c.run("token", "list", "--file", file)
 	assert.Contains(t, o.stderr, says)
-	assert.Contains(t, c.must("token", "list", "--file", file, "-o", "json"), `"remark":"bound to a tenant,`)
+	assert.Contains(t, c.must("token", "list", "--file", file, "-o", "json"), `"remark":"an admin bound to a tenant `)
 	for name, bound := range map[string][]string{"ops": {"--role", "admin", "--cluster"}, "ci": {"--role", "read-write", "--tenant", "acme"}} {
 		o = c.run(append([]string{"token", "create", "--file", file, "--name", name}, bound...)...)
 		assert.NotContains(t, o.stderr, "note:", name)
