@@ -48,7 +48,7 @@ type stand struct {
 var anyVersion = http.Header{"If-Match": {"*"}}
 
 func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
-	older := buildReleased(t)
+	older, newer := buildReleased(t), build(t)
 	c, err := procs.Start(procs.Options{Binary: older, Dir: t.TempDir(), Nodes: 3, Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info"}})
 	require.NoError(t, err)
 	t.Cleanup(c.Kill)
@@ -59,7 +59,7 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 	released := max(1, now.Version) // the first program does not name its version
 	for i, n := range c.Nodes {
 		require.NoError(t, n.Stop(procs.Patience))
-		n.Binary = build(t)
+		n.Binary = newer
 		require.NoError(t, n.Start())
 		require.NoError(t, c.WaitFormed(procs.Patience), "%s is upgraded\n%s", n, c.Logs(30))
 		load.For(time.Second)
@@ -92,7 +92,7 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 	require.True(t, procs.Until(procs.Patience, func() bool { return !back.Running() }))
 	assert.Contains(t, c.Logs(20), "upgrade this node")
 	load.For(time.Second)
-	back.Binary = build(t)
+	back.Binary = newer
 	require.NoError(t, back.Start())
 	require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(30))
 	settled(t, c, load)
