@@ -54,12 +54,13 @@ test: lint
 planted:
 	go test -count=1 -timeout 60m ./internal/planted
 
-# What is quick comes first. Drills are real processes and run one at a time. They wait much, so the fresh seeds run
-# beside them, at the lowest priority.
-ci: openapi golangci test python dashboard-test race-if-possible packages-test s3-clients
-	@nice -n 19 $(MAKE) --no-print-directory sim-fresh >bin/sim-fresh.log 2>&1 & seeds=$$!; \
+# Quick checks come first. Drills are real processes and run one at a time. They mostly wait, so work that only needs a
+# processor runs beside them, at the lowest priority.
+ci: openapi golangci test python dashboard-test s3-clients
+	@nice -n 19 $(MAKE) --no-print-directory sim-fresh race-compile packages-test >bin/beside.log 2>&1 & beside=$$!; \
 		$(MAKE) --no-print-directory drills; drills=$$?; \
-		wait $$seeds; seeds=$$?; cat bin/sim-fresh.log; [ $$drills = 0 ] && [ $$seeds = 0 ]
+		wait $$beside; beside=$$?; cat bin/beside.log; [ $$drills = 0 ] && [ $$beside = 0 ]
+	@$(MAKE) --no-print-directory race-if-possible
 	@echo "planted bugs: share $(PLANTED); make planted tries them all"
 	PLANTED_SHARE=$(PLANTED) go test -count=1 -timeout 40m ./internal/planted
 
@@ -88,6 +89,11 @@ bin/golangci-lint: .ci/golangci/go.mod
 
 race:
 	go test -p 1 -race -short -count=1 -timeout 20m $(RACED)
+
+# Fills the build cache for race, which reports any error.
+.PHONY: race-compile
+race-compile:
+	@go test -race -run '^$$' $(RACED) >/dev/null 2>&1 || true
 
 # The race detector needs a C compiler, which a user's machine may not have.
 race-if-possible:

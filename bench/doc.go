@@ -4,7 +4,7 @@
 //
 //	go run ./bench suite                                the standard set, side by side, on a server of its own
 //	go run ./bench compare --old A --new B              programs by turns in one run, as ratios with their spread
-//	go run ./bench put --server http://127.0.0.1:8880   one workload (put, get, mixed, delete, list) on a running server
+//	go run ./bench put --server http://127.0.0.1:8880   one workload (put, get, list, …) on a running server
 //	go run ./bench million --files 1000000 --size 1024  memory and disk per small file, time to restart
 //	go run ./bench largefile --size 5GiB                one huge file in and out, server memory meanwhile
 //	go run ./bench s3                                   the same work over REST and over S3, by turns

@@ -93,15 +93,8 @@ func (a *app) recoverCommand() *command {
 				return err
 			}
 			opt := recovery.Options{DiscardLog: discard, Unlimited: unlimited, LeaveOut: leaveOut, Random: rand.Reader, Now: time.Now(), Apply: yes}
-			for i, dir := range dirs {
-				if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
-					return &usageError{err: fmt.Errorf("--data-dir %s is given twice; name each directory once", dir)}
-				}
-				fs, err := existingDir("recover", dir)
-				if err != nil {
-					return err
-				}
-				opt.Dirs = append(opt.Dirs, recovery.Dir{Name: dir, FS: fs})
+			if err := addDirs(&opt, dirs); err != nil {
+				return err
 			}
 			if export != "" {
 				return a.exportPieces(opt, export)
@@ -141,6 +134,21 @@ func (a *app) recoverCommand() *command {
 	flags.BoolVar(&yes, "yes", false, "do it: every node of the cluster is stopped")
 	addOutput(flags, &output)
 	return cmd
+}
+
+// addDirs opens the data directories of a recovery. Each must exist and be named once.
+func addDirs(opt *recovery.Options, dirs []string) error {
+	for i, dir := range dirs {
+		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
+			return &usageError{err: fmt.Errorf("--data-dir %s is given twice; name each directory once", dir)}
+		}
+		fs, err := existingDir("recover", dir)
+		if err != nil {
+			return err
+		}
+		opt.Dirs = append(opt.Dirs, recovery.Dir{Name: dir, FS: fs})
+	}
+	return nil
 }
 
 func sameDir(a, b string) bool {

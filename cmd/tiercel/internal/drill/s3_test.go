@@ -181,46 +181,7 @@ func TestS3_ObjectsAsClientsKnowThem(t *testing.T) {
 		require.NoError(t, put(key, ""))
 	}
 	slices.Sort(want)
-	for size := int32(1); size < 10; size++ {
-		var got []string
-		for pages := s3.NewListObjectsV2Paginator(c, &s3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: &size}); pages.HasMorePages(); {
-			page, err := pages.NextPage(ctx)
-			require.NoError(t, err)
-			for _, o := range page.Contents {
-				got = append(got, *o.Key)
-			}
-		}
-		slices.Sort(got)
-		assert.Equal(t, want, got, "pages of %d", size)
-		var groups []string
-		for marker := (*string)(nil); ; {
-			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{Bucket: &bucket, MaxKeys: &size, Delimiter: aws.String("/"), Marker: marker})
-			require.NoError(t, err)
-			for _, o := range page.Contents {
-				groups = append(groups, *o.Key)
-			}
-			for _, p := range page.CommonPrefixes {
-				groups = append(groups, *p.Prefix)
-			}
-			if marker = page.NextMarker; !*page.IsTruncated {
-				break
-			}
-		}
-		slices.Sort(groups)
-		assert.Equal(t, []string{"a", "b/", "c-", "c/", "z"}, groups, "pages of %d", size)
-		var inside []string
-		for marker := (*string)(nil); len(inside) <= 3; {
-			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{Bucket: &bucket, MaxKeys: &size, Prefix: aws.String("b/"), Delimiter: aws.String("/"), Marker: marker})
-			require.NoError(t, err)
-			for _, o := range page.Contents {
-				inside = append(inside, *o.Key)
-			}
-			if marker = page.NextMarker; !*page.IsTruncated {
-				break
-			}
-		}
-		assert.Equal(t, []string{"b/", "b/1", "b/2"}, inside, "pages of %d that go on behind the key of the directory", size)
-	}
+	listInPagesOfEverySize(t, c, bucket, want)
 	after, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Delimiter: aws.String("/"), StartAfter: aws.String("b/1")})
 	require.NoError(t, err)
 	require.Len(t, after.CommonPrefixes, 2, "b/2 comes behind b/1")
@@ -292,4 +253,48 @@ func TestS3_NoPartIsStoredOnceItsUploadHasEnded(t *testing.T) {
 	require.NoError(t, errors.Join(err, resp.Body.Close()))
 	assert.NotContains(t, string(list), upload.UploadId, "nothing is left")
 	assert.Equal(t, http.StatusOK, resp.StatusCode)
+}
+
+func listInPagesOfEverySize(t *testing.T, c *s3.Client, bucket string, want []string) {
+	ctx := t.Context()
+	for size := int32(1); size < 10; size++ {
+		var got []string
+		for pages := s3.NewListObjectsV2Paginator(c, &s3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: &size}); pages.HasMorePages(); {
+			page, err := pages.NextPage(ctx)
+			require.NoError(t, err)
+			for _, o := range page.Contents {
+				got = append(got, *o.Key)
+			}
+		}
+		slices.Sort(got)
+		assert.Equal(t, want, got, "pages of %d", size)
+		var groups []string
+		for marker := (*string)(nil); ; {
+			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{Bucket: &bucket, MaxKeys: &size, Delimiter: aws.String("/"), Marker: marker})
+			require.NoError(t, err)
+			for _, o := range page.Contents {
+				groups = append(groups, *o.Key)
+			}
+			for _, p := range page.CommonPrefixes {
+				groups = append(groups, *p.Prefix)
+			}
+			if marker = page.NextMarker; !*page.IsTruncated {
+				break
+			}
+		}
+		slices.Sort(groups)
+		assert.Equal(t, []string{"a", "b/", "c-", "c/", "z"}, groups, "pages of %d", size)
+		var inside []string
+		for marker := (*string)(nil); len(inside) <= 3; {
+			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{Bucket: &bucket, MaxKeys: &size, Prefix: aws.String("b/"), Delimiter: aws.String("/"), Marker: marker})
+			require.NoError(t, err)
+			for _, o := range page.Contents {
+				inside = append(inside, *o.Key)
+			}
+			if marker = page.NextMarker; !*page.IsTruncated {
+				break
+			}
+		}
+		assert.Equal(t, []string{"b/", "b/1", "b/2"}, inside, "pages of %d that go on behind the key of the directory", size)
+	}
 }
