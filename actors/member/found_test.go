@@ -48,3 +48,33 @@ func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
 	require.Equal(t, 1, founded)
 	require.Equal(t, serving, m.phase)
 }
+
+func TestMember_AListedNodeGivesItsMasterTimeToInstallTheLicence(t *testing.T) {
+	world := sim.NewWorld(1, sim.Options{})
+	node := world.Client("a")
+	_, err := node.Runtime().SpawnRoot("member", func() runtime.Actor {
+		return New(Config{
+			Path: "member", Join: []string{"a", "b"}, Worker: &messages.WorkerRow{}, License: &messages.LicenseRow{},
+			HeartbeatInterval: time.Second, MasterInterval: time.Second,
+			Identity: func() datadir.NodeFile { return datadir.NodeFile{Joined: true} },
+		})
+	})
+	require.NoError(t, err)
+	master, refusals := world.Client("b").Runtime(), 0
+	world.Run(time.Minute)
+	_, err = master.SpawnRoot("member", func() runtime.Actor {
+		return scripted(func(ctx *runtime.Context, msg any) {
+			if g, ok := msg.(*messages.Greet); ok {
+				refusals++
+				denied := model.Errorf(model.CodeLicenseDenied, "join", "too many workers")
+				ctx.Reply(&messages.GreetReply{Header: messages.ReplyHeader(g.Header), Error: messages.FromError(denied)})
+			}
+		})
+	})
+	require.NoError(t, err)
+	world.Run(licensePatience / 2)
+	require.NoError(t, node.Halted())
+	require.Greater(t, refusals, 1)
+	world.Run(licensePatience)
+	require.Equal(t, model.CodeLicenseDenied, model.CodeOf(node.Halted()))
+}

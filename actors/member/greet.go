@@ -165,7 +165,7 @@ func (m *Member) refused(ctx *runtime.Context, r *messages.GreetReply, err error
 		m.answered[r.Address] = true
 		return
 	}
-	if m.restored(ctx, err) {
+	if m.restored(ctx, err) || m.awaitsLicense(ctx, err) {
 		return
 	}
 	if n, _ := strconv.ParseUint(r.Error.GetDetails()[health.StartedTimes], 10, 64); n > 0 {

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 )
 
 // admission is how long this node has waited to be admitted to a cluster, and when it logs the next warning about that.
 type admission struct {
 	since, warnAt time.Time
-	clusterSeen   bool // a node that belongs to a cluster has answered
+	clusterSeen   bool      // a node that belongs to a cluster has answered
+	denied        time.Time // when the cluster's licence first refused this node
 }
 
 // warnAfter is the time before the first warning. The time doubles with each one.
@@ -53,4 +55,20 @@ func (m *Member) waitsFor(own string) string {
 		reason += "; " + runInit
 	}
 	return reason
+}
+
+// licensePatience is how long a master may need after its start to install its --license.
+const licensePatience = 10 * time.Second
+
+// awaitsLicense reports whether a refusal may pass by itself. The nodes of one --join list have the same --license, and
+// a single node that grows into a cluster answers them a moment before it has installed that.
+func (m *Member) awaitsLicense(ctx *runtime.Context, refusal error) bool {
+	listed := slices.Contains(m.cfg.Join, ctx.Runtime().Address())
+	if model.CodeOf(refusal) != model.CodeLicenseDenied || m.phase != joining || m.cfg.License == nil || !listed {
+		return false
+	}
+	if m.admission.denied.IsZero() {
+		m.admission.denied = ctx.Now()
+	}
+	return ctx.Now().Sub(m.admission.denied) < licensePatience
 }
