@@ -71,11 +71,14 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 	node := dir.Identity()
 	switch {
 	case node.ClusterID == "":
-		return model.Errorf(model.CodeConflict, op, "this node has not joined a cluster yet; there is nothing to take over")
+		return model.Errorf(model.CodeConflict, op,
+			"this node has not joined a cluster yet; there is nothing to take over")
 	case node.SupersededBy != 0:
 		return model.Errorf(model.CodeConflict, op,
-			"generation %d of this cluster is there already, without this node. If it was recovered or restored, `tiercel recover --worker` keeps the volumes here; "+
-				"if it was taken over, start this node with --join to set its data aside and join that", node.SupersededBy)
+			"generation %d of this cluster is there already, without this node. If it was recovered or restored, "+
+				"`tiercel recover --worker` keeps the volumes here; "+
+				"if it was taken over, start this node with --join to set its data aside and join that",
+			node.SupersededBy)
 	}
 	end, err := recovery.ReadLog(op, dir.FS, node, !apply)
 	if err != nil {
@@ -95,7 +98,8 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 func (t *Takeover) judge(conf *raftpb.ConfState, self uint64) error {
 	const op = "take over"
 	if !logconf.Member(conf, self) {
-		return model.Errorf(model.CodeConflict, op, "this node no longer follows the log of its cluster; take over on the standby or on a voter")
+		return model.Errorf(model.CodeConflict, op,
+			"this node no longer follows the log of its cluster; take over on the standby or on a voter")
 	}
 	t.Voted = logconf.Voter(conf, self)
 	for _, id := range slices.Concat(conf.Voters, conf.VotersOutgoing, conf.Learners, conf.LearnersNext) {
@@ -105,7 +109,8 @@ func (t *Takeover) judge(conf *raftpb.ConfState, self uint64) error {
 	}
 	slices.Sort(t.Superseded)
 	if t.Voted && len(t.Superseded) == 0 {
-		return model.Errorf(model.CodeConflict, op, "this node is the only voter of its cluster; start it, there is nothing to take over")
+		return model.Errorf(model.CodeConflict, op,
+			"this node is the only voter of its cluster; start it, there is nothing to take over")
 	}
 	return nil
 }

@@ -80,7 +80,8 @@ func DefaultOptions() Options {
 		ReportEvery: time.Second, DefaultBudget: 30 * time.Second, QueueBytes: 256 << 20, UploadIdle: 2 * time.Minute,
 		VolumesOpen: 2, HashEvery: 1024, ReplicationFactor: 2, IdempotencyKeys: 10_000, Worker: &messages.WorkerRow{},
 		HeartbeatInterval: 30 * time.Second, Failover: true, AppendPatience: 1500 * time.Millisecond,
-		BrakeShare: 0.3, HandOverAfter: 10, ArchiveEvery: 2 * time.Second, Settings: settings.Defaults(), Knows: upgrade.Newest,
+		BrakeShare: 0.3, HandOverAfter: 10, ArchiveEvery: 2 * time.Second, Settings: settings.Defaults(),
+		Knows: upgrade.Newest,
 	}
 }
 
@@ -146,8 +147,10 @@ func (o *Options) masterInterval() time.Duration {
 
 func (t *tree) member() runtime.Actor {
 	return member.New(member.Config{
-		Path: memberPath, NodePath: nodePath, GatewayPath: GatewayPath, WorkerPath: WorkerPath, LogPath: logPath, MembershipPath: membershipPath,
-		CoordinatorPath: coordinatorPath, Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker, Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
+		Path: memberPath, NodePath: nodePath, GatewayPath: GatewayPath, WorkerPath: WorkerPath, LogPath: logPath,
+		MembershipPath:  membershipPath,
+		CoordinatorPath: coordinatorPath, Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker,
+		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,
 		HoldsLog: t.data.holdsLog, Found: t.data.found, License: t.opt.License.GetLicense(), Announced: t.opt.Announced,
@@ -162,29 +165,34 @@ func (t *tree) children() []node.Child {
 	return []node.Child{
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
-				Path: catalogPath, LogPath: logPath, CoordinatorPath: coordinatorPath, ChunkBytes: opt.SnapshotChunkBytes,
-				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
+				Path: catalogPath, LogPath: logPath, CoordinatorPath: coordinatorPath,
+				ChunkBytes: opt.SnapshotChunkBytes,
+				Loaded:     opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
 			})
 		}},
 		{Name: "log", Producer: func() runtime.Actor {
 			return raftlog.New(raftlog.Config{
 				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
-				SnapshotEveryBytes: opt.SnapshotEveryBytes, Path: logPath, CatalogPath: catalogPath, OwnerPath: nodePath, CoordinatorPath: coordinatorPath, OpenWAL: data.openWAL,
+				SnapshotEveryBytes: opt.SnapshotEveryBytes, Path: logPath, CatalogPath: catalogPath,
+				OwnerPath: nodePath, CoordinatorPath: coordinatorPath, OpenWAL: data.openWAL,
 				Takeover: takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 			})
 		}},
 		{Name: "worker", Producer: func() runtime.Actor {
 			return worker.New(worker.Config{
-				Volumes: data.Volumes, Path: WorkerPath, CoordinatorPath: coordinatorPath, RepairPath: repairPath, MemberPath: memberPath,
-				DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
-				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem, ReportEvery: opt.ReportEvery,
-				DiskBusy: opt.DiskBusy, AppendPatience: opt.AppendPatience, Epoch: id.HighestEpoch, UpdateNode: data.Dir.UpdateNode, Notices: t.notices,
+				Volumes: data.Volumes, Path: WorkerPath, CoordinatorPath: coordinatorPath, RepairPath: repairPath,
+				MemberPath: memberPath, DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
+				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
+				ReportEvery: opt.ReportEvery,
+				DiskBusy:    opt.DiskBusy, AppendPatience: opt.AppendPatience, Epoch: id.HighestEpoch,
+				UpdateNode: data.Dir.UpdateNode, Notices: t.notices,
 			})
 		}},
 		{Name: "gateway", Producer: func() runtime.Actor {
 			lives++
 			return gateway.New(gateway.Config{
-				CoordinatorPath: coordinatorPath, MembershipPath: membershipPath, RepairPath: repairPath, QuotasPath: quotasPath, ArchivePath: archivePath,
+				CoordinatorPath: coordinatorPath, MembershipPath: membershipPath, RepairPath: repairPath,
+				QuotasPath: quotasPath, ArchivePath: archivePath,
 				LogPath: logPath, CatalogPath: catalogPath, MemberPath: memberPath,
 				VolumePath:  volumePath,
 				Incarnation: id.Incarnation<<20 + lives, Announced: opt.Announced,

@@ -30,12 +30,15 @@ func batchCommand(w io.Writer, arguments []string) error {
 	flags.IntVar(&o.requests, "requests", 20, "batches, one after the other")
 	flags.Var(&size, "size", "of each file")
 	flags.IntVar(&o.tier, "tier", 1, "1, 2 or 3")
-	flags.BoolVar(&o.strace, "strace", false, "count fdatasync and fsync of the server with strace, which slows it down")
+	flags.BoolVar(&o.strace, "strace", false,
+		"count fdatasync and fsync of the server with strace, which slows it down")
 	if err := parse(flags, arguments); err != nil {
 		return err
 	}
 	o.size = int(size)
-	if err := positive(map[string]int64{"items": int64(o.items), "requests": int64(o.requests), "tier": int64(o.tier)}); err != nil {
+	if err := positive(map[string]int64{
+		"items": int64(o.items), "requests": int64(o.requests), "tier": int64(o.tier),
+	}); err != nil {
 		return err
 	}
 	if _, err := io.WriteString(w, machine()+"\n"); err != nil {
@@ -70,14 +73,15 @@ func compareBatch(w io.Writer, s *server, dir string, o batchOptions) error {
 		count       uint64
 		op          func(*fileSet) operation
 	}{
-		{fmt.Sprintf("batch of %d × %s", o.items, sizeName(int64(o.size))), 1, uint64(o.requests), func(set *fileSet) operation { return putBatch(set, o.items) }},
+		{fmt.Sprintf("batch of %d × %s", o.items, sizeName(int64(o.size))), 1, uint64(o.requests),
+			func(set *fileSet) operation { return putBatch(set, o.items) }},
 		{"put " + sizeName(int64(o.size)), 1, files, put},
 		{"put " + sizeName(int64(o.size)), 64, files, put},
 	} {
 		set := newFileSet(fmt.Sprintf("/bench/batch%d/", i), o.size, o.tier, 64)
 		before := count()
-		m, err := loop{name: way.name, sync: syncMode(o.tier), addr: s.http, connections: way.connections, count: way.count,
-			timeout: time.Minute, op: way.op(set), server: &s.process}.run()
+		m, err := loop{name: way.name, sync: syncMode(o.tier), addr: s.http, connections: way.connections,
+			count: way.count, timeout: time.Minute, op: way.op(set), server: &s.process}.run()
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,9 @@ func (s *fileSet) archive(w io.Writer, items int) error {
 	for n := range uint64(items) {
 		s.stamp(content, n)
 		name := "d" + strconv.FormatUint(n%uint64(s.spread), 10) + "/f" + strconv.FormatUint(n, 10)
-		if err := out.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o644, Size: int64(s.size)}); err != nil {
+		if err := out.WriteHeader(&tar.Header{
+			Typeflag: tar.TypeReg, Name: name, Mode: 0o644, Size: int64(s.size),
+		}); err != nil {
 			return err
 		}
 		if _, err := out.Write(content); err != nil {

@@ -136,7 +136,8 @@ func TestSuite_ReportsEveryWorkloadBesideTheBaselines(t *testing.T) {
 func TestMillion_ReportsCostsAndReadsBackAfterBothRestarts(t *testing.T) {
 	out := runAgainstChild(t, "million", "--files", "200", "--size", "1KiB", "--connections", "4")
 	for _, line := range []string{
-		"stored: 200 files, 0 failed", "disk after a clean end:", "restart after a kill: ready in", "verified after a kill: 200 files",
+		"stored: 200 files, 0 failed", "disk after a clean end:", "restart after a kill: ready in",
+		"verified after a kill: 200 files",
 	} {
 		assert.Contains(t, out, line)
 	}
@@ -155,7 +156,10 @@ func TestWorkloads_RunOnAServerThatRunsAlready(t *testing.T) {
 	addr := startFake(t, fake{})
 	for _, name := range []string{"put", "get", "mixed", "delete", "list"} {
 		var out bytes.Buffer
-		arguments := []string{name, "--server", "http://" + addr, "--size", "100", "--connections", "2", "--prepare", "20", "--count", "20", "--output", "json"}
+		arguments := []string{
+			name, "--server", "http://" + addr, "--size", "100", "--connections", "2", "--prepare", "20", "--count",
+			"20", "--output", "json",
+		}
 		require.NoError(t, run(t.Context(), &out, arguments))
 		var m measurement
 		require.NoError(t, json.Unmarshal(out.Bytes(), &m))
@@ -212,7 +216,8 @@ func TestProfile_IsFetchedWhileTheLoopRuns(t *testing.T) {
 
 func TestMaster_RefusesSizesThatTellNothing(t *testing.T) {
 	for _, arguments := range [][]string{
-		{"--workers", "100,none"}, {"--workers", "0"}, {"--workers", "100", "--killed", "11"}, {"--killed", "0"}, {"--interval", "0s"},
+		{"--workers", "100,none"}, {"--workers", "0"}, {"--workers", "100", "--killed", "11"}, {"--killed", "0"},
+		{"--interval", "0s"},
 	} {
 		err := run(t.Context(), io.Discard, append([]string{"master"}, arguments...))
 		assert.ErrorIs(t, err, errUsage, "%v", arguments)
@@ -221,8 +226,12 @@ func TestMaster_RefusesSizesThatTellNothing(t *testing.T) {
 
 func TestMaster_PrintsSizesSideBySide(t *testing.T) {
 	var out bytes.Buffer
-	require.NoError(t, run(t.Context(), &out, []string{"master", "--workers", "20,40", "--killed", "2", "--interval", "1s"}))
-	for _, row := range []string{"| workers | 20 | 40 |", "| a heartbeat at the master, CPU |", "| decommissioned after |", "with 2 times the workers"} {
+	require.NoError(t,
+		run(t.Context(), &out, []string{"master", "--workers", "20,40", "--killed", "2", "--interval", "1s"}))
+	for _, row := range []string{
+		"| workers | 20 | 40 |", "| a heartbeat at the master, CPU |", "| decommissioned after |",
+		"with 2 times the workers",
+	} {
 		assert.Contains(t, out.String(), row)
 	}
 }

@@ -58,14 +58,16 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 		return nil
 	})
 	flags.StringVar(&weed, "weed", "", "SeaweedFS's `program` weed (4.x), to compare as well")
-	flags.Func("work", "`workloads`, separated by commas: "+strings.Join(workKeys(), ", ")+" (default all)", func(text string) (err error) {
-		o.works, err = worksByKey(text)
-		return err
-	})
+	flags.Func("work", "`workloads`, separated by commas: "+strings.Join(workKeys(), ", ")+" (default all)",
+		func(text string) (err error) {
+			o.works, err = worksByKey(text)
+			return err
+		})
 	flags.IntVar(&o.rounds, "rounds", 40, "in which each program gets one turn; four times as many halve the noise")
 	flags.DurationVar(&o.turn, "turn", 250*time.Millisecond, "length of a turn")
 	flags.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "of each program in each workload, not measured")
-	flags.StringVar(&o.dataDir, "data-dir", "", "`directory` on the disk that is measured (default: the system's for temporary files)")
+	flags.StringVar(&o.dataDir, "data-dir", "",
+		"`directory` on the disk that is measured (default: the system's for temporary files)")
 	flags.StringVar(&report, "json", "", "`file` for all figures, of each round too")
 	if err := parse(flags, arguments); err != nil {
 		return err

@@ -76,7 +76,8 @@ func compareRounds(w work, all []*contender) (comparison, error) {
 				ratios = append(ratios, f.of(m, w.files)/f.of(first, w.files))
 			}
 			if len(values) < minRounds {
-				return c, fmt.Errorf("%s and %s both had right answers in %d rounds only; errors: %s", all[0].name, each.name, len(values), p.Failures)
+				return c, fmt.Errorf("%s and %s both had right answers in %d rounds only; errors: %s", all[0].name,
+					each.name, len(values), p.Failures)
 			}
 			result := comparedFigure{Median: median(slices.Sorted(slices.Values(values))), Rounds: values}
 			if each != all[0] {

@@ -47,7 +47,9 @@ func TestCompare_SaysWhichProgramDoesNotStart(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	for _, programs := range [][]string{{"--old", self, "--weed", "false"}, {"--old", "false", "--new", self}} {
-		arguments := append([]string{"compare", "--work", "put4k", "--warm-up", "5ms", "--data-dir", t.TempDir()}, programs...)
+		arguments := append([]string{
+			"compare", "--work", "put4k", "--warm-up", "5ms", "--data-dir", t.TempDir(),
+		}, programs...)
 		assert.ErrorContains(t, run(t.Context(), &bytes.Buffer{}, arguments), "put4k: start false: ")
 	}
 }
@@ -77,7 +79,8 @@ func TestRatio_TellsADifferenceFromNoise(t *testing.T) {
 		{"all the same", []float64{1, 1, 1, 1, 1, 1, 1, 1}, ratio{1, 1, 1}, true, "+0.0 %"},
 		{"every round is less", []float64{.5, .7, .6, .5, .5, .6, .5, .7}, ratio{.55, .5, .7}, false, "−45 %"},
 		{"one of eight disagrees", []float64{.5, .7, .6, .5, .5, .6, .5, 1.1}, ratio{.55, .5, 1.1}, true, "−45 %"},
-		{"one of twelve may", []float64{1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.04, 1.04, .2}, ratio{1.02, 1.02, 1.04}, false, "+2.0 %"},
+		{"one of twelve may", []float64{1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.02, 1.04, 1.04, .2},
+			ratio{1.02, 1.02, 1.04}, false, "+2.0 %"},
 	} {
 		got := ratioOf(c.rounds)
 		assert.InDelta(t, c.want.Median, got.Median, 1e-9, c.name)
@@ -109,7 +112,8 @@ func TestCompareRounds_PairsRoundsAndSaysWhatDiffers(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, comparisonTable(&out, []comparison{c}))
 	assert.Contains(t, out.String(), "| PUT | 2 | old | 10.0 | 10000 | 1000 | 2000 | – |  |\n")
-	assert.Contains(t, out.String(), "| PUT | 2 | new | 5.0 ×0.50 (0.50–0.50) | 10000 ×1.00 (1.00–1.00) | 1000 ×1.00 (1.00–1.00) | 2000 ×1.00 (1.00–1.00) |"+
+	assert.Contains(t, out.String(), "| PUT | 2 | new | 5.0 ×0.50 (0.50–0.50) | 10000 ×1.00 (1.00–1.00) | 1000 ×1.00 "+
+		"(1.00–1.00) | 2000 ×1.00 (1.00–1.00) |"+
 		" overloaded ×3 | processor time −50 %; throughput, p50, p99 within the noise |\n")
 
 	after.rounds[0].Operations = 0

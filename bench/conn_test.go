@@ -55,7 +55,9 @@ func TestConn_ReadsAnswersByTheirFraming(t *testing.T) {
 	for _, c := range []struct{ name, answer, body, problem string }{
 		{"a length", "HTTP/1.1 200 OK\r\ncontent-length: 3\r\n\r\nabc", "abc", ""},
 		{"no content", "HTTP/1.1 204 No Content\r\n\r\n", "", ""},
-		{"chunks", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2;x=y\r\nde\r\n0\r\nTrailer: 1\r\n\r\n", "abcde", ""},
+		{"chunks",
+			"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2;x=y\r\nde\r\n0\r\nTrailer: 1\r\n\r\n",
+			"abcde", ""},
 		{"no framing", "HTTP/1.1 200 OK\r\n\r\nabc", "", "neither a length nor chunks"},
 		{"a short body", "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc", "", "after 3 of 9 bytes"},
 		{"a cut chunk", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n9\r\nabc", "", "unexpected EOF"},

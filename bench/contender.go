@@ -60,7 +60,8 @@ func (c *contender) startNodes(dir string) error {
 		license = procs.Unlicensed
 	}
 	cluster, err := procs.Start(procs.Options{
-		Binary: c.path, Dir: dir, Nodes: c.work.nodes, License: license, Args: []string{"--disk-type", "ssd", "--log-level", "warn"},
+		Binary: c.path, Dir: dir, Nodes: c.work.nodes, License: license,
+		Args: []string{"--disk-type", "ssd", "--log-level", "warn"},
 	})
 	if err != nil {
 		return err
@@ -81,7 +82,9 @@ func (c *contender) startWeed(dir string) error {
 	arguments := []string{
 		"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-filer", "-master.telemetry=false",
 	}
-	for i, flag := range []string{"filer.port", "filer.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc"} {
+	for i, flag := range []string{
+		"filer.port", "filer.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc",
+	} {
 		arguments = append(arguments, "-"+flag+"="+strconv.Itoa(ports[i]))
 	}
 	log, err := os.Create(filepath.Join(dir, "weed.log"))
@@ -121,7 +124,8 @@ func (c *contender) startWeed(dir string) error {
 		return nil
 	}
 	text, _ := os.ReadFile(log.Name()) // only for the error message
-	return errors.Join(fmt.Errorf("it stores nothing: %s; the end of its log: %s", last.failureList(), text[max(0, len(text)-2000):]), err, c.stop())
+	return errors.Join(fmt.Errorf("it stores nothing: %s; the end of its log: %s", last.failureList(),
+		text[max(0, len(text)-2000):]), err, c.stop())
 }
 
 // prepare stores what the workload reads, and warms up.

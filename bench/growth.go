@@ -33,8 +33,10 @@ func growthCommand(w io.Writer, arguments []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop(syscall.SIGKILL)) }()
-	fmt.Fprintf(w, "%s\n| files | CPU µs a file stored | peak B a file | p50 µs: GET | list directories | list first page | "+
-		"list last directory | restart after a kill, s | B a file then |\n|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n", machine())
+	fmt.Fprintf(w,
+		"%s\n| files | CPU µs a file stored | peak B a file | p50 µs: GET | list directories | list first page | "+
+			"list last directory | restart after a kill, s | B a file then |\n|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n",
+		machine())
 	for stored, files := uint64(0), uint64(100_000); files <= *most; stored, files = files, 10*files {
 		if err := grow(w, s, stored, files); err != nil {
 			return err
@@ -66,7 +68,8 @@ func grow(w io.Writer, s *server, stored, files uint64) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "| %d | %.1f | %d |", files, 1e6*m.ServerCPU.Seconds()/float64(files-stored), uint64(m.ServerPeak)/files)
+	fmt.Fprintf(w, "| %d | %.1f | %d |", files, 1e6*m.ServerCPU.Seconds()/float64(files-stored),
+		uint64(m.ServerPeak)/files)
 	page := filesRoute + "?limit=100&prefix=" + prefix
 	for _, op := range []operation{
 		func(w *worker, n uint64) (int64, string) {

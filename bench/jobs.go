@@ -118,7 +118,8 @@ func (b *besideJobs) compare(name string, busyTurn func() (time.Duration, error)
 	slices.Sort(rest)
 	slices.Sort(busy)
 	r := ratioOf(ratios)
-	fmt.Fprintf(b.out, "| %s | %.1f | %.1f | %.2f (%.2f–%.2f) |\n", name, median(rest), median(busy), r.Median, r.Low, r.High)
+	fmt.Fprintf(b.out,
+		"| %s | %.1f | %.1f | %.2f (%.2f–%.2f) |\n", name, median(rest), median(busy), r.Median, r.Low, r.High)
 	return nil
 }
 

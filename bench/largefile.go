@@ -46,7 +46,9 @@ func (s *stream) Read(p []byte) (int, error) {
 // runLargeFile stores one huge file, reads it back, compares checksums and
 // reports the server's peak memory in either direction.
 func runLargeFile(w io.Writer, o largeFileOptions) error {
-	return withServer(o.binary, o.dataDir, func(s *server, _ string) error { return exchangeLargeFile(w, s.http, &s.process, o) })
+	return withServer(o.binary, o.dataDir, func(s *server, _ string) error {
+		return exchangeLargeFile(w, s.http, &s.process, o)
+	})
 }
 
 // exchangeLargeFile is runLargeFile on a running server.

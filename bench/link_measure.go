@@ -98,7 +98,9 @@ func (b *linkBench) smallFiles() error {
 func (b *linkBench) largeFile() error {
 	set, size := b.fileSet("large"), int64(b.large)
 	fill := loop{connections: 1, count: 1, op: func(w *worker, n uint64) (int64, string) {
-		a, err := w.conn.do(request{method: "PUT", path: set.path(n), header: set.header(), stream: newStream(), size: size})
+		a, err := w.conn.do(request{
+			method: "PUT", path: set.path(n), header: set.header(), stream: newStream(), size: size,
+		})
 		return size, failure(a, err, 201)
 	}}
 	return b.backlog("large file", fill, float64(size)/1e6, "MB")
@@ -127,7 +129,9 @@ func (b *linkBench) backlog(label string, fill loop, amount float64, unit string
 		return err
 	}
 	sending, receiving = cpuOf(b.source)-sending, cpuOf(b.target)-receiving
-	fmt.Fprintf(b.out, "  %-17s %.0f %s/s; CPU of the source %.2f s, of the target %.2f s: %.0f %[3]s/s per core\n", label,
-		amount/time.Since(began).Seconds(), unit, sending.Seconds(), receiving.Seconds(), amount/(sending+receiving).Seconds())
+	fmt.Fprintf(b.out,
+		"  %-17s %.0f %s/s; CPU of the source %.2f s, of the target %.2f s: %.0f %[3]s/s per core\n", label,
+		amount/time.Since(began).Seconds(), unit, sending.Seconds(), receiving.Seconds(),
+		amount/(sending+receiving).Seconds())
 	return nil
 }

@@ -121,7 +121,9 @@ func (l loop) start(phase *atomic.Int32, done chan<- struct{}) []*worker {
 	var group sync.WaitGroup
 	workers := make([]*worker, l.connections)
 	for i := range workers {
-		w := &worker{conn: l.conn(i), random: rand.New(rand.NewPCG(uint64(i), l.first)), failures: make(map[string]uint64)}
+		w := &worker{
+			conn: l.conn(i), random: rand.New(rand.NewPCG(uint64(i), l.first)), failures: make(map[string]uint64),
+		}
 		workers[i] = w
 		group.Go(func() {
 			l.work(w, phase, &next)

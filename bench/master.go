@@ -74,7 +74,8 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 		}
 		o.Workers = n
 		if o.Killed*10 > n {
-			failed = fmt.Errorf("%w: with --killed %d of %d workers the storm brake would be what is measured", errUsage, o.Killed, n)
+			failed = fmt.Errorf("%w: with --killed %d of %d workers the storm brake would be what is measured",
+				errUsage, o.Killed, n)
 			break
 		}
 		r, err := master.Run(o)

@@ -27,10 +27,11 @@ func TestProcess_ReadsWhatLinuxTells(t *testing.T) {
 	assert.Error(t, err)
 
 	inodes := make(map[string]bool)
-	listeningInodes("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n"+
-		"   0: 0100007F:22B0 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000 0 777 1\n"+
-		"   1: 0100007F:22B0 0100007F:9999 01 00000000:00000000 00:00000000 00000000  1000 0 888 1\n"+
-		"   2: 0100007F:22B1 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000 0 999 1\n", 8880, inodes)
+	listeningInodes(
+		"  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n"+
+			"   0: 0100007F:22B0 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000 0 777 1\n"+
+			"   1: 0100007F:22B0 0100007F:9999 01 00000000:00000000 00:00000000 00000000  1000 0 888 1\n"+
+			"   2: 0100007F:22B1 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000 0 999 1\n", 8880, inodes)
 	assert.Equal(t, map[string]bool{"777": true}, inodes)
 }
 
@@ -59,7 +60,9 @@ func TestReady_NamesTheAddress(t *testing.T) {
 }
 
 func TestByteSize_ReadsWhatItWrites(t *testing.T) {
-	for text, want := range map[string]int64{"0": 0, "4096": 4096, "4KiB": 4096, "8 MiB": 8 << 20, "5GiB": 5 << 30, "10B": 10} {
+	for text, want := range map[string]int64{
+		"0": 0, "4096": 4096, "4KiB": 4096, "8 MiB": 8 << 20, "5GiB": 5 << 30, "10B": 10,
+	} {
 		var b byteSize
 		require.NoError(t, b.Set(text), text)
 		assert.Equal(t, want, int64(b), text)
@@ -85,6 +88,7 @@ func TestTable_StatesSyncErrorsAndWhatIsUnknown(t *testing.T) {
 		{Name: "get 4 KiB", Sync: "–"},
 	}))
 	assert.Contains(t, out.String(),
-		"| put 4 KiB | tier 1: data and log fsynced | 64 | 500 | 4.0 | 1000 | 2000 | 3000 | 20 | 10 | 64 | no_answer ×1, overloaded ×2 |\n")
+		"| put 4 KiB | tier 1: data and log fsynced | 64 | 500 | 4.0 | 1000 | 2000 | 3000 | 20 | 10 | 64 | no_answer "+
+			"×1, overloaded ×2 |\n")
 	assert.Contains(t, out.String(), "| get 4 KiB | – | 0 | 0 | 0.0 | 0 | 0 | 0 | ? | ? | ? | – |\n")
 }

@@ -59,7 +59,8 @@ func runMillion(w io.Writer, o millionOptions) (err error) {
 		return err
 	}
 	fmt.Fprintf(w, "\nstored: %d files, %d failed\n", stored, m.failed())
-	fmt.Fprintf(w, "server memory: %d MiB empty, %d MiB after, %d B a file\n", empty>>20, resident>>20, (resident-empty)/int64(stored))
+	fmt.Fprintf(w, "server memory: %d MiB empty, %d MiB after, %d B a file\n", empty>>20, resident>>20,
+		(resident-empty)/int64(stored))
 	for _, way := range []struct {
 		name   string
 		signal syscall.Signal
@@ -97,7 +98,8 @@ func restart(w io.Writer, s *server, o millionOptions, data, way string, signal 
 	fmt.Fprintf(w, "restart after %s: ready in %.2f s, %d MiB resident, %d B a file\n",
 		way, again.started.Seconds(), resident>>20, (resident-empty)/n)
 	sample, err := loop{
-		name: "get", addr: again.http, connections: 16, count: min(uint64(n), 10_000), timeout: time.Minute, op: get(set, stored, 1),
+		name: "get", addr: again.http, connections: 16, count: min(uint64(n), 10_000), timeout: time.Minute,
+		op: get(set, stored, 1),
 	}.run()
 	if err == nil && sample.failed() > 0 {
 		err = fmt.Errorf("after %s stored files do not come back right: %s", way, sample.failureList())

@@ -49,7 +49,8 @@ func (m measurement) perOperation(cpu time.Duration) string {
 // table writes measurements as a markdown table.
 func table(w io.Writer, all []measurement) error {
 	rows := []string{
-		"| workload | sync | conns | ops/s | MB/s | p50 µs | p99 µs | p99.9 µs | server CPU µs/op | client CPU µs/op | server peak MiB | errors |",
+		"| workload | sync | conns | ops/s | MB/s | p50 µs | p99 µs | p99.9 µs | server CPU µs/op | client CPU µs/op " +
+			"| server peak MiB | errors |",
 		"|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|",
 	}
 	for _, m := range all {

@@ -50,7 +50,9 @@ func withServer(binary, dataDir string, fn func(s *server, dir string) error) (e
 // startServer starts binary on a data directory and waits until it can serve.
 // With profiles it also asks it to serve net/http/pprof.
 func startServer(binary, dataDir string, profiles bool, more ...string) (*server, error) {
-	arguments := []string{"server", "--data-dir", dataDir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--log-level", "warn"}
+	arguments := []string{
+		"server", "--data-dir", dataDir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--log-level", "warn",
+	}
 	// The workloads request tiers explicitly, which needs a licence. Old binaries cannot issue one and need none.
 	license := filepath.Join(filepath.Dir(dataDir), "license.txt")
 	if err := procs.IssueLicense(binary, "enterprise", license); err == nil {

@@ -96,14 +96,18 @@ func (s *single) check() error {
 		return fmt.Errorf("%w: --duration must be above zero", errUsage)
 	}
 	return positive(map[string]int64{
-		"connections": int64(s.connections), "prepare": int64(s.prepare), "verify-every": int64(s.verifyEvery), "spread": int64(s.spread),
+		"connections": int64(s.connections), "prepare": int64(s.prepare), "verify-every": int64(s.verifyEvery),
+		"spread": int64(s.spread),
 	})
 }
 
 // measure stores what the workload needs and runs it.
 func (s *single) measure(ctx context.Context) (measurement, error) {
 	set := newFileSet(s.prefix, int(s.size), s.tier, s.spread)
-	base := loop{addr: s.server, connections: s.connections, timeout: time.Minute, server: findListener(s.server), sync: syncMode(s.tier)}
+	base := loop{
+		addr: s.server, connections: s.connections, timeout: time.Minute, server: findListener(s.server),
+		sync: syncMode(s.tier),
+	}
 	if s.pid != 0 {
 		base.server = &process{pid: s.pid}
 	}

@@ -61,7 +61,8 @@ func (s *suite) baselines(dir string) (err error) {
 	set := newFileSet("/bench/echo/", 4<<10, 0, 64)
 	bare := loop{
 		name: "baseline: HTTP alone (fasthttp), 4 KiB", sync: "none", addr: echoServer.http, connections: 64,
-		warmUp: s.options.warmUp, duration: s.options.duration, timeout: time.Minute, op: put(set), server: &echoServer.process,
+		warmUp: s.options.warmUp, duration: s.options.duration, timeout: time.Minute, op: put(set),
+		server: &echoServer.process,
 	}
 	bareGet := bare
 	bareGet.name, bareGet.op = "baseline: HTTP alone, GET of 4 KiB", fetch(set.path(0))
@@ -112,7 +113,8 @@ func (s *suite) small(ctx context.Context) error {
 		}
 	}
 	_, err := s.run(ctx, loop{
-		name: "delete 4 KiB", sync: "log fsynced", connections: 64, op: remove(keptSet, kept.stored), count: uint64(len(kept.stored)),
+		name: "delete 4 KiB", sync: "log fsynced", connections: 64, op: remove(keptSet, kept.stored),
+		count: uint64(len(kept.stored)),
 	})
 	return err
 }
@@ -146,7 +148,8 @@ func (s *suite) run(ctx context.Context, l loop) (measurement, error) {
 	profile := ""
 	if s.options.profiles != "" {
 		name := strings.NewReplacer(" ", "-", ",", "", ":", "to").Replace(l.name)
-		profile = filepath.Join(s.options.profiles, fmt.Sprintf("%02d-%s-c%d.pprof", len(s.results), name, l.connections))
+		profile = filepath.Join(s.options.profiles,
+			fmt.Sprintf("%02d-%s-c%d.pprof", len(s.results), name, l.connections))
 	}
 	m, err := l.runProfiled(ctx, s.server.pprof, profile)
 	if err != nil {
@@ -158,7 +161,8 @@ func (s *suite) run(ctx context.Context, l loop) (measurement, error) {
 
 func (s *suite) add(m measurement) {
 	operations, _ := m.throughput()
-	fmt.Fprintf(os.Stderr, "%s, %d connections: %.0f/s, errors %s\n", m.Name, m.Connections, operations, m.failureList())
+	fmt.Fprintf(os.Stderr,
+		"%s, %d connections: %.0f/s, errors %s\n", m.Name, m.Connections, operations, m.failureList())
 	s.results = append(s.results, m)
 }
 

@@ -24,7 +24,9 @@ type fileSet struct {
 
 // newFileSet makes the content that all files of the set share but for a stamp.
 func newFileSet(prefix string, size, tier, spread int) *fileSet {
-	s := &fileSet{prefix: prefix, size: size, tier: tier, spread: max(spread, 1), block: make([]byte, size), route: filesRoute}
+	s := &fileSet{
+		prefix: prefix, size: size, tier: tier, spread: max(spread, 1), block: make([]byte, size), route: filesRoute,
+	}
 	fillRandom(s.block, 1)
 	return s
 }

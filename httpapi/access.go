@@ -100,11 +100,13 @@ func (n need) judge(who *model.Principal) error {
 	}
 	switch {
 	case !who.Role.Includes(n.role):
-		return model.Errorf(model.CodePermissionDenied, op, "this needs the role %s; the token %q has %s", n.role, who.Name, who.Role).
+		return model.Errorf(model.CodePermissionDenied, op,
+			"this needs the role %s; the token %q has %s", n.role, who.Name, who.Role).
 			With("needed_role", string(n.role))
 	case n.cluster && !who.Cluster():
 		return model.Errorf(model.CodePermissionDenied, op,
-			"this is about the whole cluster; the token %q is bound to the tenant %q, and one bound to the cluster is needed", who.Name, who.Tenant).
+			"this is about the whole cluster; the token %q is bound to the tenant %q, and one bound to the cluster "+
+				"is needed", who.Name, who.Tenant).
 			With("needed_role", string(n.role)).With("needed_scope", "cluster")
 	}
 	return nil

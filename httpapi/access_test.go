@@ -50,8 +50,9 @@ var allowed = map[string]string{
 
 	"GET /openapi.json": "rwaRWA", "GET /metrics": "RWA",
 
-	"GET /api/v1/storage/files": "rwaRWA", "GET /api/v1/storage/files/{path}": "rwaRWA", "HEAD /api/v1/storage/files/{path}": "rwaRWA",
-	"PUT /api/v1/storage/files/{path}": "waWA", "DELETE /api/v1/storage/files/{path}": "waWA",
+	"GET /api/v1/storage/files": "rwaRWA", "GET /api/v1/storage/files/{path}": "rwaRWA",
+	"HEAD /api/v1/storage/files/{path}": "rwaRWA",
+	"PUT /api/v1/storage/files/{path}":  "waWA", "DELETE /api/v1/storage/files/{path}": "waWA",
 	"POST /api/v1/storage/download": "rwaRWA",
 	"GET /api/v1/storage/versions":  "rwaRWA", "POST /api/v1/storage/rollback": "waWA",
 	"GET /api/v1/storage/versioning": "rwaRWA", "PUT /api/v1/storage/versioning": "waWA",
@@ -67,9 +68,12 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/cluster/events": "RWA", "GET /api/v1/storage/cluster/history": "RWA",
 	"GET /api/v1/storage/whoami": "rwaRWA",
 
-	"GET /api/v1/storage/cluster/status": "RWA", "GET /api/v1/storage/cluster/workers": "RWA", "GET /api/v1/storage/cluster/workers/{id}": "RWA",
-	"GET /api/v1/storage/cluster/master": "RWA", "GET /api/v1/storage/cluster/rebalance": "RWA", "GET /api/v1/storage/cluster/jobs": "RWA",
-	"GET /api/v1/storage/cluster/jobs/{id}": "RWA", "GET /api/v1/storage/cluster/replication": "RWA", "GET /api/v1/storage/cluster/config": "RWA",
+	"GET /api/v1/storage/cluster/status": "RWA", "GET /api/v1/storage/cluster/workers": "RWA",
+	"GET /api/v1/storage/cluster/workers/{id}": "RWA",
+	"GET /api/v1/storage/cluster/master":       "RWA", "GET /api/v1/storage/cluster/rebalance": "RWA",
+	"GET /api/v1/storage/cluster/jobs":      "RWA",
+	"GET /api/v1/storage/cluster/jobs/{id}": "RWA", "GET /api/v1/storage/cluster/replication": "RWA",
+	"GET /api/v1/storage/cluster/config": "RWA",
 
 	"DELETE /api/v1/storage/cluster/workers/{id}": "A", "POST /api/v1/storage/cluster/workers/{id}/drain": "A",
 	"DELETE /api/v1/storage/cluster/workers/{id}/drain": "A", "POST /api/v1/storage/cluster/master/promote": "A",
@@ -97,7 +101,8 @@ var allowed = map[string]string{
 }
 
 var callers = []struct{ letter, secret string }{
-	{"-", ""}, {"-", "nobody-made-this"}, {"r", "acme-ro"}, {"w", "acme-rw"}, {"a", "acme-admin"}, {"R", "all-ro"}, {"W", "all-rw"}, {"A", "all-admin"},
+	{"-", ""}, {"-", "nobody-made-this"}, {"r", "acme-ro"}, {"w", "acme-rw"}, {"a", "acme-admin"}, {"R", "all-ro"},
+	{"W", "all-rw"}, {"A", "all-admin"},
 	{"l", "acme-link"}, {"L", "all-link"},
 }
 
@@ -150,7 +155,8 @@ func TestAccess_EveryRouteLetsInExactlyTheRolesOfTheTable(t *testing.T) {
 // 'tiercel token create' says so to who makes one (access.Entry.Remark).
 func TestAccess_AnAdminOfATenantMayDoWhatReadWriteMay(t *testing.T) {
 	for _, rt := range New(Config{}, newFake()).routes {
-		assert.Equal(t, rt.needs.judge(testBearers["acme-rw"]) == nil, rt.needs.judge(testBearers["acme-admin"]) == nil, "%s %s", rt.method, rt.pattern)
+		assert.Equal(t, rt.needs.judge(testBearers["acme-rw"]) == nil, rt.needs.judge(testBearers["acme-admin"]) == nil,
+			"%s %s", rt.method, rt.pattern)
 	}
 	for key, who := range allowed {
 		assert.Equal(t, strings.Contains(who, "w"), strings.Contains(who, "a"), key)
@@ -159,7 +165,8 @@ func TestAccess_AnAdminOfATenantMayDoWhatReadWriteMay(t *testing.T) {
 
 // saidNeeds are the role and the scope that the document names, by who is let in.
 var saidNeeds = map[string][2]string{
-	"-rwaRWA": {}, "rwaRWA": {"read-only"}, "waWA": {"read-write"}, "RWA": {"read-only", "cluster"}, "A": {"admin", "cluster"},
+	"-rwaRWA": {}, "rwaRWA": {"read-only"}, "waWA": {"read-write"}, "RWA": {"read-only", "cluster"},
+	"A":   {"admin", "cluster"},
 	"lLA": {"link"},
 }
 
@@ -180,12 +187,16 @@ func TestAccess_TheDocumentSaysWhoMayDoWhat(t *testing.T) {
 			}
 			require.NoError(t, json.Unmarshal(operation, &o))
 			who := allowed[strings.ToUpper(method)+" "+path]
-			assert.Equal(t, strings.HasPrefix(who, "-"), o.Security != nil && len(*o.Security) == 0, "%s %s", method, path)
+			assert.Equal(t, strings.HasPrefix(who, "-"), o.Security != nil && len(*o.Security) == 0,
+				"%s %s", method, path)
 			want, known := saidNeeds[who]
 			assert.True(t, known, "%s %s is for %q: say here what the document calls that", method, path, who)
-			assert.Equal(t, want, [2]string{o.Role, o.Scope}, "%s %s: x-needed-role and x-needed-scope say who may call it", method, path)
-			assert.Equal(t, want[0] != "", o.Responses["401"] != nil, "%s %s: the document has 401 where a token is needed", method, path)
-			assert.Equal(t, want[0] != "" && want != [2]string{"read-only"}, o.Responses["403"] != nil, "%s %s: the document has 403 where not every token will do", method, path)
+			assert.Equal(t, want, [2]string{o.Role, o.Scope},
+				"%s %s: x-needed-role and x-needed-scope say who may call it", method, path)
+			assert.Equal(t, want[0] != "", o.Responses["401"] != nil,
+				"%s %s: the document has 401 where a token is needed", method, path)
+			assert.Equal(t, want[0] != "" && want != [2]string{"read-only"}, o.Responses["403"] != nil,
+				"%s %s: the document has 403 where not every token will do", method, path)
 		}
 	}
 }
@@ -206,13 +217,16 @@ func TestAccess_WhatIsNoRouteWantsATokenToo(t *testing.T) {
 
 func TestAccess_AnAuthorizationThatIsNotABearerTokenIsRefused(t *testing.T) {
 	w := guarded(t, Config{})
-	for _, value := range []string{"acme-ro", "Basic YWNtZS1ybzo=", "Bearer", "Bearer ", "Bearer acme-ro acme-ro", "Token acme-ro"} {
+	for _, value := range []string{
+		"acme-ro", "Basic YWNtZS1ybzo=", "Bearer", "Bearer ", "Bearer acme-ro acme-ro", "Token acme-ro",
+	} {
 		r := w.get("/a", "Authorization: "+value)
 		e := wantError(t, r, 401, "unauthenticated")
 		assert.Contains(t, r.header.Get("WWW-Authenticate"), "invalid_token", value)
 		assert.NotContains(t, e.Error.Message, "acme-ro")
 	}
-	wantError(t, w.get("/a", "Authorization: Bearer acme-ro", "Authorization: Bearer all-admin"), 400, "invalid_argument")
+	wantError(t, w.get("/a", "Authorization: Bearer acme-ro", "Authorization: Bearer all-admin"), 400,
+		"invalid_argument")
 	assert.Equal(t, `Bearer realm="tiercel"`, w.get("/a").header.Get("WWW-Authenticate"))
 }
 
@@ -222,7 +236,8 @@ func TestAccess_ARefusedBodyIsNotReadAndEndsTheConnection(t *testing.T) {
 	// Without asking first, up to 8 KiB arrive before anything is judged.
 	for expect, sent := range map[string]string{"": strings.Repeat("x", 16<<10), "Expect: 100-continue\r\n": ""} {
 		for token, status := range map[string]int{"": 401, "Authorization: Bearer acme-ro\r\n": 403} {
-			r, closed := w.exchange("PUT /api/v1/storage/files/a HTTP/1.1\r\nHost: t\r\n"+token+expect+"Content-Length: 1000000000\r\n\r\n"+sent, true)
+			r, closed := w.exchange("PUT /api/v1/storage/files/a HTTP/1.1\r\nHost: t\r\n"+token+expect+
+				"Content-Length: 1000000000\r\n\r\n"+sent, true)
 			assert.Equal(t, status, r.status)
 			assert.True(t, closed)
 		}
@@ -234,7 +249,8 @@ func TestAccess_ARefusedBodyIsNotReadAndEndsTheConnection(t *testing.T) {
 
 func TestAccess_TheTokenNamesTheTenantAndAnotherOnesDataIsNotFound(t *testing.T) {
 	w := guarded(t, Config{})
-	const acme, umbrella, admin, watcher = "Authorization: Bearer acme-rw", "Authorization: Bearer umbrella", "Authorization: Bearer all-admin", "Authorization: Bearer all-ro"
+	const acme, umbrella, admin, watcher = "Authorization: Bearer acme-rw", "Authorization: Bearer umbrella",
+		"Authorization: Bearer all-admin", "Authorization: Bearer all-ro"
 	w.put("/secret", []byte("of acme"), acme)
 	w.put("/own", []byte("of umbrella"), umbrella)
 	require.Equal(t, "acme", w.gw.puts[0].Tenant)
@@ -269,7 +285,8 @@ func TestAccess_TheTokenNamesTheTenantAndAnotherOnesDataIsNotFound(t *testing.T)
 			assert.Equal(t, 200, batch.status)
 			assert.Equal(t, 200, list.status)
 			assert.Equal(t, 200, send("POST", api+"/retier", body(`{"path":"/secret","tier":2}`)).status)
-			assert.NotContains(t, string(send("GET", explain, nil).body), `"version"`, "explain does not say where it is")
+			assert.NotContains(t, string(send("GET", explain, nil).body), `"version"`,
+				"explain does not say where it is")
 			continue
 		}
 		wantError(t, list, 404, "not_found")
@@ -284,7 +301,8 @@ func TestAccess_TheTokenNamesTheTenantAndAnotherOnesDataIsNotFound(t *testing.T)
 
 	// A refusal does not tell which tenants there are.
 	there, nowhere := w.get("/secret", umbrella, "X-Tenant-ID: acme"), w.get("/secret", umbrella, "X-Tenant-ID: nobody")
-	assert.Equal(t, strings.ReplaceAll(wantError(t, there, 404, "not_found").Error.Message, "acme", "nobody"), wantError(t, nowhere, 404, "not_found").Error.Message)
+	assert.Equal(t, strings.ReplaceAll(wantError(t, there, 404, "not_found").Error.Message, "acme", "nobody"),
+		wantError(t, nowhere, 404, "not_found").Error.Message)
 
 	// One of the cluster reaches them all as admin, else the default one.
 	assert.Equal(t, "of acme", string(w.get("/secret", admin, "X-Tenant-ID: acme").body))
@@ -350,7 +368,8 @@ func TestAccess_ACursorDoesNotCarryIntoAnotherTenant(t *testing.T) {
 	require.True(t, ok)
 	cursor, _, _ := strings.Cut(rest, `"`)
 	require.NotEmpty(t, cursor)
-	wantError(t, w.do("GET", fileURL+"?limit=1&cursor="+cursor, nil, "Authorization: Bearer umbrella"), 400, "invalid_argument")
+	wantError(t, w.do("GET", fileURL+"?limit=1&cursor="+cursor, nil, "Authorization: Bearer umbrella"), 400,
+		"invalid_argument")
 }
 
 func TestAccess_WithoutTokensEveryoneMayDoEverythingAsBefore(t *testing.T) {

@@ -16,12 +16,15 @@ import (
 type losses interface {
 	// Affected returns a page of unreadable files after a cursor. state and tenant filter them if set. A page may be
 	// empty although Next is set.
-	Affected(ctx context.Context, tenant string, state messages.ContentState, after string, limit uint32) (*messages.FindAffectedReply, error)
+	Affected(
+		ctx context.Context, tenant string, state messages.ContentState, after string, limit uint32,
+	) (*messages.FindAffectedReply, error)
 }
 
 // contentStates maps the API's names to the states of unreadable content.
 var contentStates = map[string]messages.ContentState{
-	"lost": messages.ContentState_CONTENT_LOST, "damaged": messages.ContentState_CONTENT_DAMAGED, "stranded": messages.ContentState_CONTENT_STRANDED,
+	"lost": messages.ContentState_CONTENT_LOST, "damaged": messages.ContentState_CONTENT_DAMAGED,
+	"stranded": messages.ContentState_CONTENT_STRANDED,
 }
 
 func contentStateName(s messages.ContentState) string {
@@ -51,7 +54,8 @@ func (c *call) listAffected() error {
 	out := api.AffectedFileList{Files: []api.AffectedFile{}}
 	for _, f := range reply.Files {
 		out.Files = append(out.Files, api.AffectedFile{
-			Tenant: f.Tenant, Path: f.Path, Version: f.Version, SizeBytes: int64(f.SizeBytes), State: contentStateName(f.State), VolumeIDs: f.Volumes,
+			Tenant: f.Tenant, Path: f.Path, Version: f.Version, SizeBytes: int64(f.SizeBytes),
+			State: contentStateName(f.State), VolumeIDs: f.Volumes,
 			Old: f.Old,
 		})
 	}

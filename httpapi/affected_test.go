@@ -14,14 +14,18 @@ import (
 )
 
 var fakeAffected = []*messages.AffectedFile{
-	{Tenant: "acme", Path: "/a", Version: 7, SizeBytes: 10, State: messages.ContentState_CONTENT_LOST, Volumes: []uint64{3, 4}},
-	{Tenant: "acme", Path: "/b \"q\"", Version: 8, SizeBytes: 11, State: messages.ContentState_CONTENT_STRANDED, Volumes: []uint64{5}},
+	{Tenant: "acme", Path: "/a", Version: 7, SizeBytes: 10, State: messages.ContentState_CONTENT_LOST,
+		Volumes: []uint64{3, 4}},
+	{Tenant: "acme", Path: "/b \"q\"", Version: 8, SizeBytes: 11, State: messages.ContentState_CONTENT_STRANDED,
+		Volumes: []uint64{5}},
 	{Tenant: "zeta", Path: "/c", Version: 9, State: messages.ContentState_CONTENT_DAMAGED, Volumes: []uint64{6}},
 }
 
 // Affected looks at one file more than it was asked to name, so that a page of it may be
 // empty and yet not be the last.
-func (g *fakeGateway) Affected(_ context.Context, tenant string, state messages.ContentState, after string, limit uint32) (*messages.FindAffectedReply, error) {
+func (g *fakeGateway) Affected(
+	_ context.Context, tenant string, state messages.ContentState, after string, limit uint32,
+) (*messages.FindAffectedReply, error) {
 	if err := g.note("affected"); err != nil {
 		return nil, err
 	}
@@ -69,12 +73,14 @@ func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 	acme, _ := get("?tenant=acme&state=lost")
 	assert.Contains(t, acme, `"path":"/a"`)
 	assert.NotContains(t, acme, "zeta")
-	e := wantError(t, w.do("GET", affectedURL+"?state=lost&limit=2&cursor="+url.QueryEscape(next), nil), 400, "invalid_argument")
+	e := wantError(t, w.do("GET", affectedURL+"?state=lost&limit=2&cursor="+url.QueryEscape(next), nil), 400,
+		"invalid_argument")
 	assert.Contains(t, e.Error.Message, "not one of this listing")
 }
 
 func TestAffected_ACursorMayNameTheLongestPath(t *testing.T) {
-	place := "f/" + string(make([]byte, 64)) + "\x00" + string(make([]byte, model.MaxStoredPathBytes)) + "\x00\x00" + "00000000"
+	place := "f/" + string(make([]byte, 64)) + "\x00" + string(make([]byte, model.MaxStoredPathBytes)) +
+		"\x00\x00" + "00000000"
 	got, err := decodeCursor(encodeCursor("acme", "affected", "lost", place), "acme", "affected", "lost")
 	require.NoError(t, err)
 	assert.Equal(t, place, got)

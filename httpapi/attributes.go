@@ -25,12 +25,14 @@ func readTier(value []byte) (model.Tier, error) {
 	if tier, ok := model.ParseTier(string(value)); ok {
 		return tier, nil
 	}
-	return 0, badHeader("the X-Storage-Tier %q is unknown; it is 1 (critical), 2 (important) or 3 (rebuildable)", clip(string(value)))
+	return 0, badHeader("the X-Storage-Tier %q is unknown; it is 1 (critical), 2 (important) or 3 (rebuildable)",
+		clip(string(value)))
 }
 
 func readContentType(value []byte) (string, error) {
 	if len(value) > model.MaxContentTypeBytes {
-		return "", badHeader("the Content-Type has %d bytes; at most %d are allowed", len(value), model.MaxContentTypeBytes)
+		return "", badHeader("the Content-Type has %d bytes; at most %d are allowed", len(value),
+			model.MaxContentTypeBytes)
 	}
 	if !isVisibleASCII(value, true) {
 		return "", badHeader("the Content-Type must be printable ASCII")
@@ -43,7 +45,8 @@ func readIdempotencyKey(value []byte) (string, error) {
 	case value == nil:
 		return "", nil
 	case len(value) == 0 || len(value) > model.MaxIdempotencyKeyBytes:
-		return "", badHeader("the Idempotency-Key must have 1 to %d bytes, not %d", model.MaxIdempotencyKeyBytes, len(value))
+		return "", badHeader("the Idempotency-Key must have 1 to %d bytes, not %d",
+			model.MaxIdempotencyKeyBytes, len(value))
 	case !isVisibleASCII(value, false):
 		return "", badHeader("the Idempotency-Key must be printable ASCII without spaces")
 	}
@@ -57,7 +60,8 @@ func readMeta(fields []metaField) (map[string]string, error) {
 		return nil, nil
 	}
 	if len(fields) > model.MaxMetaEntries {
-		return nil, badHeader("the request has %d X-Meta headers; at most %d are allowed", len(fields), model.MaxMetaEntries)
+		return nil, badHeader("the request has %d X-Meta headers; at most %d are allowed", len(fields),
+			model.MaxMetaEntries)
 	}
 	meta := make(map[string]string, len(fields))
 	total := 0

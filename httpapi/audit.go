@@ -15,20 +15,21 @@ const maxAuditedBodyBytes = 2 << 10
 // refused. These are two logs (Config.Audit and Config.Refused), so that refused callers cannot flood the log of
 // actions.
 type Action struct {
-	At        time.Time  `json:"at"`
-	Node      string     `json:"node,omitempty"` // whose log it is
-	RequestID string     `json:"request_id,omitempty"`
-	Name      string     `json:"token,omitempty"` // its name; "anybody" without authentication, empty if the request had no known token
-	Role      model.Role `json:"role,omitempty"`
-	Tenant    string     `json:"tenant,omitempty"` // empty: bound to the cluster
-	Remote    string     `json:"remote,omitempty"` // host:port of the sender
-	Method    string     `json:"method,omitempty"`
-	Route     string     `json:"route"`             // as the API documents it; of a node's own actions: their name
-	Subject   string     `json:"subject,omitempty"` // path and query, with secrets masked
-	Body      string     `json:"body,omitempty"`    // the start of a JSON body
-	Outcome   string     `json:"outcome"`           // done, or the error code
-	Status    int        `json:"status,omitempty"`
-	Detail    string     `json:"detail,omitempty"`
+	At        time.Time `json:"at"`
+	Node      string    `json:"node,omitempty"` // whose log it is
+	RequestID string    `json:"request_id,omitempty"`
+	// its name; "anybody" without authentication, empty if the request had no known token
+	Name    string     `json:"token,omitempty"`
+	Role    model.Role `json:"role,omitempty"`
+	Tenant  string     `json:"tenant,omitempty"` // empty: bound to the cluster
+	Remote  string     `json:"remote,omitempty"` // host:port of the sender
+	Method  string     `json:"method,omitempty"`
+	Route   string     `json:"route"`             // as the API documents it; of a node's own actions: their name
+	Subject string     `json:"subject,omitempty"` // path and query, with secrets masked
+	Body    string     `json:"body,omitempty"`    // the start of a JSON body
+	Outcome string     `json:"outcome"`           // done, or the error code
+	Status  int        `json:"status,omitempty"`
+	Detail  string     `json:"detail,omitempty"`
 	// In a summary line, Repeated counts the similar refusals from At to Until.
 	Repeated int64     `json:"repeated,omitempty"`
 	Until    time.Time `json:"until,omitzero"`
@@ -98,7 +99,10 @@ func (c *call) action() *Action {
 
 // asked returns the part of an Action that is known before the answer: caller and route.
 func (c *call) asked() *Action {
-	a := &Action{At: c.start.UTC(), RequestID: withoutSecrets(c.id), Method: c.route.method, Route: plainPattern(c.route.pattern)}
+	a := &Action{
+		At: c.start.UTC(), RequestID: withoutSecrets(c.id), Method: c.route.method,
+		Route: plainPattern(c.route.pattern),
+	}
 	if c.who != nil {
 		a.Name, a.Role, a.Tenant = c.who.Name, c.who.Role, c.who.Tenant
 	}

@@ -28,7 +28,8 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 	refusals := 0
 	for _, rt := range append(w.server.routes, w.server.stray(noRoute)) {
 		key := rt.method + " " + plainPattern(rt.pattern)
-		method, url := rt.method, "http://tiercel"+strings.NewReplacer("{path}", "a", "{id}", "1").Replace(plainPattern(rt.pattern))
+		method, url := rt.method, "http://tiercel"+
+			strings.NewReplacer("{path}", "a", "{id}", "1").Replace(plainPattern(rt.pattern))
 		if rt.pattern == "unknown" {
 			method, url = "GET", "http://tiercel/nowhere"
 		}
@@ -50,7 +51,8 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 				continue
 			}
 			a := all[0]
-			assert.Equal(t, rt.needs.audited && status == 403, len(heard.done) == 1, "%s: a known token that would manage is in the log of actions", name)
+			assert.Equal(t, rt.needs.audited && status == 403, len(heard.done) == 1,
+				"%s: a known token that would manage is in the log of actions", name)
 			assert.Equal(t, status, a.Status, name)
 			assert.Equal(t, map[int]string{401: "unauthenticated", 403: "permission_denied"}[status], a.Outcome, name)
 			assert.Equal(t, plainPattern(rt.pattern), a.Route, name)

@@ -50,14 +50,21 @@ func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
 		assert.Equal(t, "r-1", a.RequestID)
 		assert.False(t, a.At.IsZero())
 		assert.NotEmpty(t, a.Remote)
-		got = append(got, line{a.Name + " " + string(a.Role), a.Tenant, a.Method, a.Route, a.Subject, a.Body, a.Outcome, a.Status})
+		got = append(got, line{
+			a.Name + " " + string(a.Role), a.Tenant, a.Method, a.Route, a.Subject, a.Body, a.Outcome, a.Status,
+		})
 	}
 	assert.Equal(t, []line{
-		{"all-admin admin", "", "POST", basePath + "/cluster/scrub", basePath + "/cluster/scrub", `{"bandwidth_limit_bytes_per_second":5}`, Done, 202},
-		{"all-admin admin", "", "POST", basePath + "/cluster/workers/{id}/drain", basePath + "/cluster/workers/n-2/drain?dry_run=true", "", Done, 200},
-		{"all-admin admin", "", "POST", basePath + "/cluster/master/promote", basePath + "/cluster/master/promote", `{"who":"x"}`, "invalid_argument", 400},
-		{"all-rw read-write", "", "POST", basePath + "/cluster/scrub", basePath + "/cluster/scrub", "", "permission_denied", 403},
-		{"acme-admin admin", "acme", "DELETE", basePath + "/cluster/workers/{id}", basePath + "/cluster/workers/n-2", "", "permission_denied", 403},
+		{"all-admin admin", "", "POST", basePath + "/cluster/scrub", basePath + "/cluster/scrub",
+			`{"bandwidth_limit_bytes_per_second":5}`, Done, 202},
+		{"all-admin admin", "", "POST", basePath + "/cluster/workers/{id}/drain",
+			basePath + "/cluster/workers/n-2/drain?dry_run=true", "", Done, 200},
+		{"all-admin admin", "", "POST", basePath + "/cluster/master/promote", basePath + "/cluster/master/promote",
+			`{"who":"x"}`, "invalid_argument", 400},
+		{"all-rw read-write", "", "POST", basePath + "/cluster/scrub", basePath + "/cluster/scrub", "",
+			"permission_denied", 403},
+		{"acme-admin admin", "acme", "DELETE", basePath + "/cluster/workers/{id}", basePath + "/cluster/workers/n-2",
+			"", "permission_denied", 403},
 	}, got)
 }
 
@@ -93,7 +100,8 @@ func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T)
 func TestAudit_OfAQueryOnlyWhatIsKnownIsRepeated(t *testing.T) {
 	var heard []Action
 	w := guarded(t, Config{Audit: func(a Action) { heard = append(heard, a) }})
-	w.do("DELETE", storageURL+"/cluster/workers/n-2?force=true&password=hunter2&hunter3", nil, "Authorization: Bearer all-admin")
+	w.do("DELETE", storageURL+"/cluster/workers/n-2?force=true&password=hunter2&hunter3", nil,
+		"Authorization: Bearer all-admin")
 	require.Len(t, heard, 1)
 	assert.Equal(t, basePath+"/cluster/workers/n-2?force=true&…&…", heard[0].Subject)
 }
@@ -110,7 +118,8 @@ func TestAudit_ABodyIsRepeatedOnlyInItsBeginning(t *testing.T) {
 	var heard []Action
 	w := inMemory(t, Config{Audit: func(a Action) { heard = append(heard, a) }})
 	long := append([]byte(`{"who":"`), bytes.Repeat([]byte("x"), 10_000)...)
-	require.Equal(t, 400, w.do("POST", "http://tiercel"+basePath+"/cluster/scrub", bytes.NewReader(append(long, `"}`...))).status)
+	require.Equal(t, 400,
+		w.do("POST", "http://tiercel"+basePath+"/cluster/scrub", bytes.NewReader(append(long, `"}`...))).status)
 	require.Len(t, heard, 1)
 	assert.Len(t, heard[0].Body, maxAuditedBodyBytes)
 }
@@ -120,14 +129,16 @@ func TestAudit_NoTokenIsWrittenDownWhereverItWasSent(t *testing.T) {
 	secret := model.TokenPrefix + strings.Repeat("s-_9", 10) + "abc"
 	const admin = "Authorization: Bearer all-admin"
 	for name, c := range map[string]struct{ path, body, header, want string }{
-		"a value of the query":   {"/cluster/scrub?token=" + secret, "", "", "/cluster/scrub?…"},
-		"a name of the query":    {"/cluster/scrub?" + secret, "", "", "/cluster/scrub?…"},
-		"a known parameter":      {"/cluster/workers/n-1/drain?dry_run=" + secret, "", "", "/drain?dry_run=tiercel_…"},
-		"a segment of the path":  {"/cluster/jobs/" + secret + "/pause", "", "", "/cluster/jobs/tiercel_…/pause"},
-		"percent-encoded":        {"/cluster/jobs/tiercel%5f" + strings.TrimPrefix(secret, "tiercel_") + "/pause", "", "", "/cluster/jobs/tiercel_…/pause"},
-		"a body":                 {"/cluster/scrub", `{"token":"` + secret + `"}`, "", "/cluster/scrub"},
-		"the id of the request":  {"/cluster/scrub", "", "X-Request-Id: " + secret, "/cluster/scrub"},
-		"what is known is there": {"/cluster/workers/n-1/drain?dry_run=true", "", "", "/cluster/workers/n-1/drain?dry_run=true"},
+		"a value of the query":  {"/cluster/scrub?token=" + secret, "", "", "/cluster/scrub?…"},
+		"a name of the query":   {"/cluster/scrub?" + secret, "", "", "/cluster/scrub?…"},
+		"a known parameter":     {"/cluster/workers/n-1/drain?dry_run=" + secret, "", "", "/drain?dry_run=tiercel_…"},
+		"a segment of the path": {"/cluster/jobs/" + secret + "/pause", "", "", "/cluster/jobs/tiercel_…/pause"},
+		"percent-encoded": {"/cluster/jobs/tiercel%5f" + strings.TrimPrefix(secret, "tiercel_") + "/pause", "",
+			"", "/cluster/jobs/tiercel_…/pause"},
+		"a body":                {"/cluster/scrub", `{"token":"` + secret + `"}`, "", "/cluster/scrub"},
+		"the id of the request": {"/cluster/scrub", "", "X-Request-Id: " + secret, "/cluster/scrub"},
+		"what is known is there": {"/cluster/workers/n-1/drain?dry_run=true", "", "",
+			"/cluster/workers/n-1/drain?dry_run=true"},
 	} {
 		var heard []Action
 		w := guarded(t, Config{Audit: func(a Action) { heard = append(heard, a) }})

@@ -75,10 +75,12 @@ func (st *backupStream) Read(p []byte) (int, error) {
 			return 0, io.EOF
 		}
 		ctx, cancel := context.WithTimeout(st.s.base, st.s.cfg.RequestTimeout)
-		piece, err := ask[*messages.FetchSnapshotReply](ctx, st.s.gw, &messages.FetchSnapshot{Index: st.index, Offset: st.at})
+		piece, err := ask[*messages.FetchSnapshotReply](ctx, st.s.gw,
+			&messages.FetchSnapshot{Index: st.index, Offset: st.at})
 		cancel()
 		if err == nil && (len(piece.Data) == 0 || st.at+uint64(len(piece.Data)) > st.total) {
-			err = model.Errorf(model.CodeInternal, "backup", "the snapshot at %d has changed while it was read", st.index)
+			err = model.Errorf(model.CodeInternal, "backup",
+				"the snapshot at %d has changed while it was read", st.index)
 		}
 		if err != nil {
 			st.s.cfg.Logger.Error("response cut", "request_id", st.id, "error", err.Error())
@@ -100,7 +102,8 @@ func (st *backupStream) Close() error {
 	if len(st.rest) > 0 || st.at < st.total {
 		st.s.met.cutResponses.Inc()
 		if st.told != nil {
-			st.told.Outcome, st.told.Detail = string(model.CodeUnavailable), fmt.Sprintf("the answer was cut after %d of %d bytes", st.at-uint64(len(st.rest)), st.total)
+			st.told.Outcome, st.told.Detail = string(model.CodeUnavailable),
+				fmt.Sprintf("the answer was cut after %d of %d bytes", st.at-uint64(len(st.rest)), st.total)
 		}
 	}
 	if st.told != nil {
@@ -123,12 +126,14 @@ func (c *call) learnArchive(a *api.ClusterStatus, r *messages.ClusterStatusReply
 		return
 	}
 	a.Archive = &api.StatusArchive{
-		CheckpointIndex: told.CheckpointIndex, CheckpointBytes: int64(told.CheckpointBytes), CheckpointAt: timeOf(told.CheckpointUnixMs), JournalIndex: told.JournalIndex,
+		CheckpointIndex: told.CheckpointIndex, CheckpointBytes: int64(told.CheckpointBytes),
+		CheckpointAt: timeOf(told.CheckpointUnixMs), JournalIndex: told.JournalIndex,
 		LagSeconds: float64(told.LagMs) / 1000, StoredBytes: int64(told.StoredBytes),
 	}
 	if told.Failure != "" {
 		a.Archive.Failure = &told.Failure
 		warn(a, warning.ArchiveFailing.Newf(
-			"if every voter were lost now, changes of the last %.0f seconds would be found only under /lost+found: %s", a.Archive.LagSeconds, told.Failure))
+			"if every voter were lost now, changes of the last %.0f seconds would be found only under /lost+found: %s",
+			a.Archive.LagSeconds, told.Failure))
 	}
 }

@@ -32,7 +32,10 @@ func (g *fakeGateway) ReadBackup(_ context.Context, index, offset uint64) (*mess
 		return nil, model.Errorf(model.CodeNotFound, "backup", "there is no snapshot %d", index)
 	}
 	end := min(offset+piece, uint64(len(b.content)))
-	return &messages.FetchSnapshotReply{Index: index, Offset: offset, Data: b.content[offset:end], Last: end == uint64(len(b.content)), TotalBytes: uint64(len(b.content))}, nil
+	return &messages.FetchSnapshotReply{
+		Index: index, Offset: offset, Data: b.content[offset:end], Last: end == uint64(len(b.content)),
+		TotalBytes: uint64(len(b.content)),
+	}, nil
 }
 
 func (g *fakeGateway) Archive(context.Context) (*messages.DescribeArchiveReply, error) {
@@ -85,13 +88,17 @@ func TestBackup_IsInTheAuditLogWithWhatBecameOfItsStream(t *testing.T) {
 func TestStatus_SaysHowMuchARecoveryWouldMiss(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
-		return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{ClusterId: "c-1", Master: "n-1"}, State: "healthy", Ready: true}, nil
+		return &messages.ClusterStatusReply{
+			Cluster: &messages.ClusterRow{ClusterId: "c-1", Master: "n-1"}, State: "healthy", Ready: true,
+		}, nil
 	}
 	w.gw.backup.archive = &messages.DescribeArchiveReply{
-		CheckpointIndex: 40, CheckpointBytes: 900, JournalIndex: 77, LagMs: 2500, IntervalMs: 2000, StoredBytes: 1200, Failure: "write the journal: the disks are full",
+		CheckpointIndex: 40, CheckpointBytes: 900, JournalIndex: 77, LagMs: 2500, IntervalMs: 2000, StoredBytes: 1200,
+		Failure: "write the journal: the disks are full",
 	}
 	body := string(w.do("GET", "http://tiercel/api/v1/storage/cluster/status", nil).body)
-	assert.Contains(t, body, `"archive":{"checkpoint_index":40,"checkpoint_bytes":900,"checkpoint_at":null,"journal_index":77,"lag_seconds":2.5,"stored_bytes":1200,"failure":"write the journal: the disks are full"}`)
+	assert.Contains(t, body, `"archive":{"checkpoint_index":40,"checkpoint_bytes":900,"checkpoint_at":null,`+
+		`"journal_index":77,"lag_seconds":2.5,"stored_bytes":1200,"failure":"write the journal: the disks are full"}`)
 	assert.Contains(t, body, "only under /lost+found")
 	doc, _ := readDocument(t)
 	assertDescribed(t, doc, "ClusterStatus", []byte(body))

@@ -102,8 +102,10 @@ func (c *call) readBatch() (req batchRequest, err error) {
 	if req.tier, err = c.batchTier(q); err != nil {
 		return req, err
 	}
-	if req.format, _, err = mime.ParseMediaType(string(c.h.contentType)); err != nil || req.format != typeTar && req.format != typeNDJSON && req.format != typeRecords {
-		return req, badHeader("the Content-Type %q is not a batch format; send %s, %s or %s", clip(string(c.h.contentType)), typeTar, typeNDJSON, typeRecords)
+	if req.format, _, err = mime.ParseMediaType(string(c.h.contentType)); err != nil ||
+		req.format != typeTar && req.format != typeNDJSON && req.format != typeRecords {
+		return req, badHeader("the Content-Type %q is not a batch format; send %s, %s or %s",
+			clip(string(c.h.contentType)), typeTar, typeNDJSON, typeRecords)
 	}
 	if err = c.readPlainContent(); err != nil {
 		return req, err
@@ -205,7 +207,8 @@ func (b *batchBody) explain(err error) error {
 		err = fault // the decoder only knows that it got no more
 	}
 	e := *clientError(err)
-	e.Message = fmt.Sprintf("item %d, near byte %d of the body: %s; of the %d items before it %d were stored, nothing behind it was read",
+	e.Message = fmt.Sprintf(
+		"item %d, near byte %d of the body: %s; of the %d items before it %d were stored, nothing behind it was read",
 		a.items, b.at(), e.Message, a.items, a.stored)
 	if a.spool.lost != nil {
 		e.Message += fmt.Sprintf("; only the first %d of them are listed", a.listed)
@@ -292,7 +295,9 @@ func (c *call) answerBatch(a *batchAnswer, err error) {
 	resp.Header.SetContentTypeBytes(typeJSON)
 	c.streaming = true
 	whole, size := a.spool.reader(text)
-	resp.SetBodyStream(&heldAnswer{Reader: whole, left: size, s: c.s, spool: a.spool, route: c.route, status: status, start: c.start}, int(size))
+	resp.SetBodyStream(&heldAnswer{
+		Reader: whole, left: size, s: c.s, spool: a.spool, route: c.route, status: status, start: c.start,
+	}, int(size))
 }
 
 // heldAnswer is the body of an answer that is held in a spool until it was sent.
@@ -351,7 +356,9 @@ func badItem(format string, args ...any) error {
 }
 
 func errItemTooLarge(size int64) error {
-	return model.Errorf(model.CodeTooLarge, "read batch", "the item has %d bytes; at most %d are allowed in this format, larger files go by %s or PUT", size, model.MaxExtentBytes, typeTar)
+	return model.Errorf(model.CodeTooLarge, "read batch",
+		"the item has %d bytes; at most %d are allowed in this format, larger files go by %s or PUT", size,
+		model.MaxExtentBytes, typeTar)
 }
 
 // growing is a buffer that grows as data arrives, and is charged to a memory share.

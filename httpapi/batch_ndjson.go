@@ -80,7 +80,10 @@ func (d *ndjsonDecoder) decode(line []byte) *model.BatchItem {
 	size, err := io.Copy(io.Discard, base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
 	switch {
 	case err != nil:
-		return &model.BatchItem{Path: clip(path), Err: badJSON("the field %q is not base64 (RFC 4648 section 4, with padding): %s", "data_base64", err)}
+		return &model.BatchItem{
+			Path: clip(path),
+			Err:  badJSON("the field %q is not base64 (RFC 4648 section 4, with padding): %s", "data_base64", err),
+		}
 	case size > model.MaxExtentBytes:
 		return &model.BatchItem{Path: clip(path), Err: errItemTooLarge(size)}
 	}

@@ -39,7 +39,8 @@ func (c *call) readBatchOptions(q map[string]string, req *batchRequest) error {
 	}
 	if len(c.digests) > 0 && (req.size < 0 || req.size > maxVerifiedBytes) {
 		return model.Errorf(model.CodeTooLarge, "read batch",
-			"a batch with a checksum needs a Content-Length of at most %d bytes; send several batches", maxVerifiedBytes)
+			"a batch with a checksum needs a Content-Length of at most %d bytes; send several batches",
+			maxVerifiedBytes)
 	}
 	return nil
 }

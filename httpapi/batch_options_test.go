@@ -24,7 +24,9 @@ func TestBatch_CanNameOnlyItsFailures(t *testing.T) {
 	var answer api.BatchAnswer
 	require.NoError(t, json.Unmarshal(post(strings.Repeat(lineOf("/a", "x")+lineOf("/../b", "x"), 2)), &answer))
 	require.Len(t, answer.Items, 2)
-	assert.Equal(t, []int{1, 3, 2, 2}, []int{answer.Items[0].Index, answer.Items[1].Index, answer.Stored, answer.Failed})
+	assert.Equal(t, []int{1, 3, 2, 2}, []int{
+		answer.Items[0].Index, answer.Items[1].Index, answer.Stored, answer.Failed,
+	})
 }
 
 func TestBatch_WithAWrongChecksumStoresNothing(t *testing.T) {

@@ -97,7 +97,8 @@ func (c *call) readPaths(held *share) ([]string, []api.BatchRange, error) {
 }
 
 func errPathsTooLarge() error {
-	return model.Errorf(model.CodeTooLarge, "read body", "the list of paths may have at most %d bytes; ask for the rest in another request", maxPathsBytes)
+	return model.Errorf(model.CodeTooLarge, "read body",
+		"the list of paths may have at most %d bytes; ask for the rest in another request", maxPathsBytes)
 }
 
 // readGrowing reads all of r, up to limit bytes; too_large beyond.
@@ -155,7 +156,8 @@ type foundRow struct {
 
 // unchecked reports whether the result, found or not, lacks a quorum's confirmation.
 func (f *foundRow) unchecked() bool {
-	return f.stat.GetUnchecked() || f.err != nil && clientError(f.err).Details[model.DetailConsistency] == model.ConsistencyUnchecked
+	return f.stat.GetUnchecked() ||
+		f.err != nil && clientError(f.err).Details[model.DetailConsistency] == model.ConsistencyUnchecked
 }
 
 // lookAhead asks for the next paths, all at once.
@@ -263,7 +265,8 @@ func (st *tarStream) entry(f foundRow) error {
 			break
 		}
 		if tries == maxResolves {
-			f.err = model.Errorf(model.CodeUnavailable, "get", "the file was replaced %d times while it was read; try again", tries)
+			f.err = model.Errorf(model.CodeUnavailable, "get",
+				"the file was replaced %d times while it was read; try again", tries)
 			break
 		}
 		f.stat, f.err = st.stat(f.path)
@@ -271,7 +274,9 @@ func (st *tarStream) entry(f foundRow) error {
 	if err := st.s.base.Err(); err != nil {
 		return err // the node is stopping; do not report the other files as missing
 	}
-	h := &tar.Header{Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.path, "/"), Mode: 0o644, PAXRecords: map[string]string{}}
+	h := &tar.Header{
+		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.path, "/"), Mode: 0o644, PAXRecords: map[string]string{},
+	}
 	if f.unchecked() {
 		h.PAXRecords[paxUnchecked] = strconv.FormatBool(true)
 	}

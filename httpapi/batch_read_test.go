@@ -46,10 +46,12 @@ func TestBatchRead_FilesComeInTheOrderAskedFor(t *testing.T) {
 	w.put("/models/empty", nil)
 	long := "/" + strings.Repeat("ä", 400)
 	w.put("/l%C3%A4ng", []byte("umlaut"))
-	r := w.readBatch(`{"paths":["/models/large","/models/none","/models/a","/läng","/models/empty","` + long + `","/models/a"]}`)
+	r := w.readBatch(`{"paths":["/models/large","/models/none","/models/a","/läng","/models/empty","` + long +
+		`","/models/a"]}`)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.Equal(t, typeTar, r.header.Get("Content-Type"))
-	assert.Equal(t, []entryOf{{"models/large", large, ""}, {"models/none", "", "not_found"}, {"models/a", "one", ""}, {"läng", "umlaut", ""},
+	assert.Equal(t, []entryOf{{"models/large", large, ""}, {"models/none", "", "not_found"}, {"models/a", "one", ""},
+		{"läng", "umlaut", ""},
 		{"models/empty", "", ""}, {long[1:], "", "not_found"}, {"models/a", "one", ""}}, readTar(t, r.body))
 	assert.Zero(t, w.server.batches.held.Load())
 }
@@ -58,8 +60,10 @@ func TestBatchRead_KeepsTenantsApart(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.put("/a", []byte("of default"))
 	w.put("/b", []byte("of acme"), "X-Tenant-ID: acme")
-	assert.Equal(t, []entryOf{{"a", "", "not_found"}, {"b", "of acme", ""}}, readTar(t, w.readBatch(`{"paths":["/a","/b"]}`, "X-Tenant-ID: acme").body))
-	assert.Equal(t, []entryOf{{"a", "of default", ""}, {"b", "", "not_found"}}, readTar(t, w.readBatch(`{"paths":["/a","/b"]}`).body))
+	assert.Equal(t, []entryOf{{"a", "", "not_found"}, {"b", "of acme", ""}},
+		readTar(t, w.readBatch(`{"paths":["/a","/b"]}`, "X-Tenant-ID: acme").body))
+	assert.Equal(t, []entryOf{{"a", "of default", ""}, {"b", "", "not_found"}},
+		readTar(t, w.readBatch(`{"paths":["/a","/b"]}`).body))
 }
 
 func TestBatchRead_WhatIsReadCanBeStoredAgain(t *testing.T) {
@@ -106,12 +110,17 @@ func TestBatchRead_WithoutAMasterSaysSo(t *testing.T) {
 
 func TestBatchRead_RefusesWhatIsNoList(t *testing.T) {
 	w := inMemory(t, Config{})
-	for _, body := range []string{"", "{", "[]", `{"paths":[]}`, `{"paths":"/a"}`, `{"paths":[1]}`, `{"paths":["a"]}`, `{"paths":["/a/../b"]}`, `{"paths":["/a"],"x":1}`,
-		`{"paths":["/a"]}{}`, `{"path":["/a"]}`, "{\"paths\":[\"/\xff\"]}", `{"paths":["/\ud800"]}`, `{"paths":["/a"`, `{"paths":[["/a"]]}`, `{"paths":[null]}`} {
+	for _, body := range []string{"", "{", "[]", `{"paths":[]}`, `{"paths":"/a"}`, `{"paths":[1]}`, `{"paths":["a"]}`,
+		`{"paths":["/a/../b"]}`, `{"paths":["/a"],"x":1}`,
+		`{"paths":["/a"]}{}`, `{"path":["/a"]}`, "{\"paths\":[\"/\xff\"]}", `{"paths":["/\ud800"]}`, `{"paths":["/a"`,
+		`{"paths":[["/a"]]}`, `{"paths":[null]}`} {
 		wantError(t, w.readBatch(body), 400, "invalid_argument")
 	}
 	wantError(t, w.readBatch(`{"paths":["/a`+strings.Repeat(`","/a`, model.MaxBatchReadPaths)+`"]}`), 413, "too_large")
-	wantError(t, w.raw(fmt.Sprintf("POST /api/v1/storage/batch/read HTTP/1.1\r\nHost: t\r\nContent-Length: %d\r\n\r\n", maxPathsBytes+1)+strings.Repeat(" ", 9<<10)), 413, "too_large")
-	wantError(t, w.raw("POST /api/v1/storage/batch/read HTTP/1.0\r\nContent-Length: 16\r\n\r\n{\"paths\":[\"/a\"]}"), 400, "invalid_argument")
+	wantError(t,
+		w.raw(fmt.Sprintf("POST /api/v1/storage/batch/read HTTP/1.1\r\nHost: t\r\nContent-Length: %d\r\n\r\n",
+			maxPathsBytes+1)+strings.Repeat(" ", 9<<10)), 413, "too_large")
+	wantError(t, w.raw("POST /api/v1/storage/batch/read HTTP/1.0\r\nContent-Length: 16\r\n\r\n{\"paths\":[\"/a\"]}"),
+		400, "invalid_argument")
 	assert.Zero(t, w.server.batches.held.Load())
 }

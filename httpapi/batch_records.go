@@ -72,9 +72,13 @@ func (d *recordsDecoder) decode(message []byte) *model.BatchItem {
 	}
 	switch {
 	case len(r.ProtoReflect().GetUnknown()) > 0:
-		return &model.BatchItem{Path: clip(r.Path), Err: badItem("the record has fields that tiercel.batch.v1.BatchRecord lacks")}
+		return &model.BatchItem{
+			Path: clip(r.Path), Err: badItem("the record has fields that tiercel.batch.v1.BatchRecord lacks"),
+		}
 	case r.Tier > 3:
-		return &model.BatchItem{Path: clip(r.Path), Err: badItem("tier %d does not exist; there are 1, 2 and 3", r.Tier)}
+		return &model.BatchItem{
+			Path: clip(r.Path), Err: badItem("tier %d does not exist; there are 1, 2 and 3", r.Tier),
+		}
 	case len(r.Data) > model.MaxExtentBytes:
 		return &model.BatchItem{Path: clip(r.Path), Err: errItemTooLarge(int64(len(r.Data)))}
 	}

@@ -157,7 +157,8 @@ func (d *tarDecoder) item(h *tar.Header) *model.BatchItem {
 	var tier model.Tier
 	if text, asked := h.PAXRecords[paxTier]; asked && err == nil {
 		if tier, err = readTier([]byte(text)); err != nil {
-			err = badItem("the PAX record %s is %q; it is 1 (critical), 2 (important) or 3 (rebuildable)", paxTier, clip(text))
+			err = badItem("the PAX record %s is %q; it is 1 (critical), 2 (important) or 3 (rebuildable)",
+				paxTier, clip(text))
 		}
 	}
 	if err != nil {
@@ -185,7 +186,8 @@ func nameOfType(flag byte) string {
 // end checks that the archive has its end marker and no data after it.
 func (d *tarDecoder) end() error {
 	if d.headers.zeros < tarBlock {
-		return badItem("the archive ends without its end marker (two blocks of zeros); whatever made it may not have finished")
+		return badItem(
+			"the archive ends without its end marker (two blocks of zeros); whatever made it may not have finished")
 	}
 	var buf [4 << 10]byte
 	for {

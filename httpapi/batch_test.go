@@ -102,7 +102,8 @@ func tarOf(t testing.TB, entries ...any) []byte {
 }
 
 func lineOf(path, content string, more ...string) string {
-	return fmt.Sprintf("{\"path\":%q,\"data_base64\":%q%s}\n", path, base64.StdEncoding.EncodeToString([]byte(content)), strings.Join(more, ""))
+	return fmt.Sprintf("{\"path\":%q,\"data_base64\":%q%s}\n", path, base64.StdEncoding.EncodeToString([]byte(content)),
+		strings.Join(more, ""))
 }
 
 func recordsOf(t testing.TB, records ...*messages.BatchRecord) []byte {
@@ -117,9 +118,13 @@ func recordsOf(t testing.TB, records ...*messages.BatchRecord) []byte {
 func TestBatch_EveryFormatStoresWhatIsInIt(t *testing.T) {
 	large := string(pattern(100_000))
 	bodies := map[string][]byte{
-		typeTar:    tarOf(t, "a", "one", "b/c", large, "./empty", "", &tar.Header{Name: "t", PAXRecords: map[string]string{paxTier: "3"}}, "three"),
-		typeNDJSON: []byte(lineOf("a", "one") + "\n" + lineOf("/b/c", large) + lineOf("empty", "") + strings.TrimSpace(lineOf("t", "three", `,"tier":3`))),
-		typeRecords: recordsOf(t, &messages.BatchRecord{Path: "a", Data: []byte("one")}, &messages.BatchRecord{Path: "/b/c", Data: []byte(large)},
+		typeTar: tarOf(t, "a", "one", "b/c", large, "./empty", "", &tar.Header{
+			Name: "t", PAXRecords: map[string]string{paxTier: "3"},
+		}, "three"),
+		typeNDJSON: []byte(lineOf("a", "one") + "\n" + lineOf("/b/c", large) + lineOf("empty", "") +
+			strings.TrimSpace(lineOf("t", "three", `,"tier":3`))),
+		typeRecords: recordsOf(t, &messages.BatchRecord{Path: "a", Data: []byte("one")},
+			&messages.BatchRecord{Path: "/b/c", Data: []byte(large)},
 			&messages.BatchRecord{Path: "empty"}, &messages.BatchRecord{Path: "t", Data: []byte("three"), Tier: 3}),
 	}
 	for format, body := range bodies {
@@ -129,10 +134,13 @@ func TestBatch_EveryFormatStoresWhatIsInIt(t *testing.T) {
 			if chunked {
 				from = io.MultiReader(from)
 			}
-			r := w.do("POST", batchURL+"?prefix=/vectors/x/&tier=2", from, "Content-Type: "+format+"; charset=utf-8", "X-Tenant-ID: acme")
+			r := w.do("POST", batchURL+"?prefix=/vectors/x/&tier=2", from, "Content-Type: "+format+"; charset=utf-8",
+				"X-Tenant-ID: acme")
 			require.Equal(t, 200, r.status, "%s", r.body)
 			b := decodeBatch(t, r)
-			assert.Equal(t, []string{"/vectors/x/a 201", "/vectors/x/b/c 201", "/vectors/x/empty 201", "/vectors/x/t 201"}, b.outcomes(t), format)
+			assert.Equal(t, []string{
+				"/vectors/x/a 201", "/vectors/x/b/c 201", "/vectors/x/empty 201", "/vectors/x/t 201",
+			}, b.outcomes(t), format)
 			for i, tier := range []int{2, 2, 2, 3} {
 				assert.Equal(t, tier, b.Items[i].Receipt.Tier.Asked, format)
 			}
@@ -161,23 +169,49 @@ func TestBatch_ABadItemFailsAlone(t *testing.T) {
 		body         []byte
 		want         []string
 	}{
-		{"paths", typeNDJSON, []byte(lineOf("/a", "1") + lineOf("../etc/passwd", "x") + lineOf("/b//c", "x") + lineOf("", "x") + lineOf("/"+strings.Repeat("p", 1024), "x") + lineOf("/z", "2")),
-			[]string{"/p/a 201", "../etc/passwd invalid_argument", "/b//c invalid_argument", " invalid_argument", clip("/"+strings.Repeat("p", 1024)) + " invalid_argument", "/p/z 201"}},
-		{"lines", typeNDJSON, []byte("{\n[]\nnull\n" + lineOf("/a", "1") + "{\"path\":\"/b\",\"data_base64\":\"=\"}\n{\"path\":\"/c\"}\n{\"path\":\"/d\",\"data_base64\":\"\",\"tier\":4}\n{\"path\":\"/e\",\"data\":\"\"}\n{\"path\":\"/f\",\"path\":\"/g\",\"data_base64\":\"\"}\n\xff\n{\"path\":1}"),
-			[]string{" invalid_argument", " invalid_argument", " invalid_argument", "/p/a 201", "/b invalid_argument", "/c invalid_argument", "/d invalid_argument", " invalid_argument", " invalid_argument", " invalid_argument", " invalid_argument"}},
+		{"paths", typeNDJSON,
+			[]byte(lineOf("/a", "1") + lineOf("../etc/passwd", "x") + lineOf("/b//c", "x") + lineOf("", "x") +
+				lineOf("/"+strings.Repeat("p", 1024), "x") + lineOf("/z", "2")),
+			[]string{
+				"/p/a 201", "../etc/passwd invalid_argument", "/b//c invalid_argument", " invalid_argument",
+				clip("/"+strings.Repeat("p", 1024)) + " invalid_argument", "/p/z 201",
+			}},
+		{"lines", typeNDJSON,
+			[]byte("{\n[]\nnull\n" + lineOf("/a", "1") + "{\"path\":\"/b\",\"data_base64\":\"=\"}\n" +
+				"{\"path\":\"/c\"}\n{\"path\":\"/d\",\"data_base64\":\"\",\"tier\":4}\n" +
+				"{\"path\":\"/e\",\"data\":\"\"}\n{\"path\":\"/f\",\"path\":\"/g\",\"data_base64\":\"\"}\n\xff\n" +
+				"{\"path\":1}"),
+			[]string{
+				" invalid_argument", " invalid_argument", " invalid_argument", "/p/a 201", "/b invalid_argument",
+				"/c invalid_argument", "/d invalid_argument", " invalid_argument", " invalid_argument",
+				" invalid_argument", " invalid_argument",
+			}},
 		{"a long line", typeNDJSON, []byte(lineOf("/a", "1") + lineOf("/big", big+big) + lineOf("/z", "2")),
 			[]string{"/p/a 201", " too_large", "/p/z 201"}},
-		{"a large item", typeNDJSON, []byte(lineOf("/big", big) + lineOf("/z", "2")), []string{"/big too_large", "/p/z 201"}},
-		{"records", typeRecords, slicesJoin([]byte{3, 1, 2, 3}, recordsOf(t, &messages.BatchRecord{Path: "/t", Tier: 4}, refused, &messages.BatchRecord{Path: "/z", Data: []byte("2")})),
+		{"a large item", typeNDJSON, []byte(lineOf("/big", big) + lineOf("/z", "2")),
+			[]string{"/big too_large", "/p/z 201"}},
+		{"records", typeRecords,
+			slicesJoin([]byte{3, 1, 2, 3},
+				recordsOf(t, &messages.BatchRecord{Path: "/t", Tier: 4}, refused,
+					&messages.BatchRecord{Path: "/z", Data: []byte("2")})),
 			[]string{" invalid_argument", "/t invalid_argument", "/new invalid_argument", "/p/z 201"}},
 		{"an empty record", typeRecords, []byte{0}, []string{" invalid_argument"}},
-		{"large records", typeRecords, recordsOf(t, &messages.BatchRecord{Path: "/big", Data: []byte(big)}, &messages.BatchRecord{Path: "/big", Data: []byte(big + big)}, &messages.BatchRecord{Path: "/z"}),
+		{"large records", typeRecords,
+			recordsOf(t, &messages.BatchRecord{Path: "/big", Data: []byte(big)},
+				&messages.BatchRecord{Path: "/big", Data: []byte(big + big)}, &messages.BatchRecord{Path: "/z"}),
 			[]string{"/big too_large", " too_large", "/p/z 201"}},
-		{"what is no file", typeTar, tarOf(t, "a", "1", &tar.Header{Name: "d/", Typeflag: tar.TypeDir}, &tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"comment": "x"}},
-			&tar.Header{Name: "l", Linkname: "/etc/passwd", Typeflag: tar.TypeSymlink}, &tar.Header{Name: "h", Linkname: "a", Typeflag: tar.TypeLink},
-			&tar.Header{Name: "c", Typeflag: tar.TypeChar}, &tar.Header{Name: "f", Typeflag: tar.TypeFifo}, "../../etc/passwd", "x", "/abs", "2", "t", "x",
-			&tar.Header{Name: "tier", PAXRecords: map[string]string{paxTier: "7"}}, "x", "z", "3"),
-			[]string{"/p/a 201", "l invalid_argument", "h invalid_argument", "c invalid_argument", "f invalid_argument", "../../etc/passwd invalid_argument", "/p/abs 201", "/p/t 201", "tier invalid_argument", "/p/z 201"}},
+		{"what is no file", typeTar,
+			tarOf(t, "a", "1", &tar.Header{Name: "d/", Typeflag: tar.TypeDir},
+				&tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"comment": "x"}},
+				&tar.Header{Name: "l", Linkname: "/etc/passwd", Typeflag: tar.TypeSymlink},
+				&tar.Header{Name: "h", Linkname: "a", Typeflag: tar.TypeLink},
+				&tar.Header{Name: "c", Typeflag: tar.TypeChar}, &tar.Header{Name: "f", Typeflag: tar.TypeFifo},
+				"../../etc/passwd", "x", "/abs", "2", "t", "x",
+				&tar.Header{Name: "tier", PAXRecords: map[string]string{paxTier: "7"}}, "x", "z", "3"),
+			[]string{
+				"/p/a 201", "l invalid_argument", "h invalid_argument", "c invalid_argument", "f invalid_argument",
+				"../../etc/passwd invalid_argument", "/p/abs 201", "/p/t 201", "tier invalid_argument", "/p/z 201",
+			}},
 	} {
 		w := inMemory(t, Config{})
 		assert.Equal(t, c.want, ptr(w.postBatch("?prefix=/p", c.format, c.body)).outcomes(t), c.name)
@@ -201,9 +235,13 @@ func TestBatch_RefusalsOfTheGatewayAreOfTheItem(t *testing.T) {
 		}
 		return nil
 	}
-	r := w.do("POST", batchURL, strings.NewReader(lineOf("/quota", "")+lineOf("/licence", "")+lineOf("/broken", "")+lineOf("/a", "")), "Content-Type: "+typeNDJSON)
+	r := w.do("POST", batchURL,
+		strings.NewReader(lineOf("/quota", "")+lineOf("/licence", "")+lineOf("/broken", "")+lineOf("/a", "")),
+		"Content-Type: "+typeNDJSON)
 	b := decodeBatch(t, r)
-	assert.Equal(t, []string{"/quota quota_exceeded", "/licence license_denied", "/broken internal", "/a 201"}, b.outcomes(t))
+	assert.Equal(t, []string{
+		"/quota quota_exceeded", "/licence license_denied", "/broken internal", "/a 201",
+	}, b.outcomes(t))
 	assert.Equal(t, 507, b.Items[0].Status)
 	assert.Contains(t, string(r.body), `"limit_bytes":"5"`)
 	assert.Equal(t, 1, b.Stored)
@@ -228,8 +266,10 @@ func TestBatch_AMalformedPlaceIsNamedAndWhatCameBeforeIsStored(t *testing.T) {
 		{"a cut record", typeRecords, slicesJoin(record, record[:3]), 1, "of a record"},
 		{"a cut length", typeRecords, slicesJoin(record, []byte{0x80}), 1, "length"},
 		{"a length without end", typeRecords, slicesJoin(record, bytes.Repeat([]byte{0xff}, 11)), 1, "length"},
-		{"an absurd length", typeRecords, slicesJoin(record, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}), 1, "more than a body"},
-		{"a skipped record that is cut", typeRecords, slicesJoin(record, []byte{0xff, 0xff, 0xff, 0x7f}, []byte("x")), 1, "within a record"},
+		{"an absurd length", typeRecords, slicesJoin(record, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}), 1,
+			"more than a body"},
+		{"a skipped record that is cut", typeRecords, slicesJoin(record, []byte{0xff, 0xff, 0xff, 0x7f}, []byte("x")),
+			1, "within a record"},
 	} {
 		w := inMemory(t, Config{})
 		r := w.do("POST", batchURL, bytes.NewReader(c.body), "Content-Type: "+c.format)
@@ -268,7 +308,8 @@ func TestBatch_IsRefusedBeforeItsBody(t *testing.T) {
 	} {
 		wantError(t, w.do("POST", batchURL+query, strings.NewReader("x"), headers...), 400, "invalid_argument")
 	}
-	r := w.raw(fmt.Sprintf("POST /api/v1/storage/batch HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-tar\r\nContent-Length: %d\r\n\r\n%s",
+	r := w.raw(fmt.Sprintf("POST /api/v1/storage/batch HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-tar\r\n"+
+		"Content-Length: %d\r\n\r\n%s",
 		int64(model.MaxContentBytes+1), strings.Repeat("x", 9<<10)))
 	wantError(t, r, 413, "too_large")
 	assert.Empty(t, w.gw.puts)
@@ -311,10 +352,12 @@ func TestBatch_SmallOnesAreServedWhileLargeOnesHoldTheMemory(t *testing.T) {
 		}
 	}
 	for _, size := range []int{100, 5 << 10, 45 << 10} { // of the content, which grows by a third
-		assert.Equal(t, 1, w.postBatch("", typeNDJSON, []byte(lineOf("/a", string(pattern(size))))).Stored, "%d bytes", size)
+		assert.Equal(t, 1, w.postBatch("", typeNDJSON, []byte(lineOf("/a", string(pattern(size))))).Stored,
+			"%d bytes", size)
 	}
 	assert.Equal(t, 200, w.readBatch(`{"paths":["/a"]}`).status)
-	large := w.do("POST", batchURL, strings.NewReader(lineOf("/a", string(pattern(100<<10)))), "Content-Type: "+typeNDJSON)
+	large := w.do("POST", batchURL, strings.NewReader(lineOf("/a", string(pattern(100<<10)))),
+		"Content-Type: "+typeNDJSON)
 	wantError(t, large, 429, "overloaded")
 	assert.True(t, w.server.cfg.Crowded(), "so clients that have stalled for a while are cut off")
 	stalled.close()
@@ -334,7 +377,8 @@ func TestBatch_ABodyThatDoesNotArriveIsToldWithWhatDid(t *testing.T) {
 	w := overTCP(t, Config{})
 	c, err := w.dial()
 	require.NoError(t, err)
-	_, err = fmt.Fprintf(c, "POST /api/v1/storage/batch HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n%s{\"path\"", len(first)+100, first)
+	_, err = fmt.Fprintf(c, "POST /api/v1/storage/batch HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-ndjson\r\n"+
+		"Content-Length: %d\r\n\r\n%s{\"path\"", len(first)+100, first)
 	require.NoError(t, err)
 	require.NoError(t, c.(interface{ CloseWrite() error }).CloseWrite())
 	all, err := io.ReadAll(c)
@@ -349,7 +393,8 @@ func TestBatch_ABodyThatDoesNotArriveIsToldWithWhatDid(t *testing.T) {
 func TestSuggest_AWholeWordOfANameIsTakenForIt(t *testing.T) {
 	known := []string{"path", "data_base64", "tier"}
 	for wrong, want := range map[string]string{
-		"data": `did you mean "data_base64"?`, "base64": `did you mean "data_base64"?`, "pth": `did you mean "path"?`, "content": "known are path, data_base64, tier",
+		"data": `did you mean "data_base64"?`, "base64": `did you mean "data_base64"?`, "pth": `did you mean "path"?`,
+		"content": "known are path, data_base64, tier",
 	} {
 		assert.Contains(t, suggest(wrong, known), want)
 	}

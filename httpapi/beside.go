@@ -23,7 +23,8 @@ type Refusal func(*fasthttp.Response, error)
 func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.RequestHandler, refusal Refusal) error {
 	own := newListener(ln, &s.cfg, s.met, func() []byte {
 		var response fasthttp.Response
-		refusal(&response, model.Errorf(model.CodeOverloaded, "accept", "too many connections are open; try again later"))
+		refusal(&response,
+			model.Errorf(model.CodeOverloaded, "accept", "too many connections are open; try again later"))
 		response.SetConnectionClose()
 		return []byte(response.String())
 	})
@@ -36,8 +37,10 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 		Name: s.http.Name, Handler: s.traced(name, s.beside(metrics, handler, refusal)),
 		HeaderReceived: s.headerReceived, Logger: s.http.Logger,
 		StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true,
-		ReadBufferSize: s.http.ReadBufferSize, WriteBufferSize: s.http.WriteBufferSize, ReadTimeout: s.http.ReadTimeout, IdleTimeout: s.http.IdleTimeout,
-		MaxRequestsPerConn: s.http.MaxRequestsPerConn, Concurrency: s.http.Concurrency, NoDefaultContentType: true, CloseOnShutdown: true, SecureErrorLogMessage: true,
+		ReadBufferSize: s.http.ReadBufferSize, WriteBufferSize: s.http.WriteBufferSize, ReadTimeout: s.http.ReadTimeout,
+		IdleTimeout:        s.http.IdleTimeout,
+		MaxRequestsPerConn: s.http.MaxRequestsPerConn, Concurrency: s.http.Concurrency, NoDefaultContentType: true,
+		CloseOnShutdown: true, SecureErrorLogMessage: true,
 		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
 			if e := unreadable(ctx, err); e != nil {
 				refusal(&ctx.Response, e)
@@ -63,7 +66,9 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 const framingUnknown = 1 << 50
 
 // beside wraps another protocol's handler with this server's metrics, request limit and body timeouts.
-func (s *Server) beside(metrics *besideMetrics, handler fasthttp.RequestHandler, refusal Refusal) fasthttp.RequestHandler {
+func (s *Server) beside(
+	metrics *besideMetrics, handler fasthttp.RequestHandler, refusal Refusal,
+) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) {
 		start := time.Now()
 		defer s.closeIfStopping(ctx)
@@ -88,7 +93,8 @@ func (s *Server) beside(metrics *besideMetrics, handler fasthttp.RequestHandler,
 		}
 		defer s.inFlight.Add(-1)
 		if s.inFlight.Add(1) > int64(s.cfg.MaxRequests) {
-			refusal(&ctx.Response, model.Errorf(model.CodeOverloaded, "admit request", "too many requests are under way"))
+			refusal(&ctx.Response,
+				model.Errorf(model.CodeOverloaded, "admit request", "too many requests are under way"))
 			ctx.SetConnectionClose()
 			return
 		}

@@ -99,7 +99,8 @@ func (b *body) fault(then string) error {
 	case errors.Is(b.err, io.ErrUnexpectedEOF):
 		return model.Errorf(model.CodeInvalidArgument, op, "the body ended after %s%s", b.progress(), then)
 	}
-	return model.Errorf(model.CodeInvalidArgument, op, "the body is malformed after %s%s%s", b.progress(), brokenBody(b.err), then)
+	return model.Errorf(model.CodeInvalidArgument, op,
+		"the body is malformed after %s%s%s", b.progress(), brokenBody(b.err), then)
 }
 
 func (b *body) progress() string {
@@ -110,5 +111,6 @@ func (b *body) progress() string {
 }
 
 func errContentTooLarge(size int64) error {
-	return model.Errorf(model.CodeTooLarge, "read body", "the content has %d bytes or more; at most %d are allowed", size, int64(model.MaxContentBytes))
+	return model.Errorf(model.CodeTooLarge, "read body",
+		"the content has %d bytes or more; at most %d are allowed", size, int64(model.MaxContentBytes))
 }

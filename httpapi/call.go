@@ -83,7 +83,9 @@ func (c *call) end() {
 		c.ctx.Response.Reset()
 		c.ctx.SetConnectionClose()
 		c.streaming = false
-		c.fail(&model.Error{Code: model.CodeInternal, Message: "internal error; the log of this node says more under the request id"})
+		c.fail(&model.Error{
+			Code: model.CodeInternal, Message: "internal error; the log of this node says more under the request id",
+		})
 	}
 	if !c.withdrawn {
 		c.s.traffic.ofRoute(c.route).answered(c.ctx.Response.StatusCode(), c.start)
@@ -158,7 +160,8 @@ func (c *call) closeAfter() {
 // fail answers with an error.
 func (c *call) fail(err error) {
 	if c.longPath && model.CodeOf(err) == model.CodeNotFound {
-		err = badTarget("the path has more than the %d bytes that are allowed, and no S3 object has it", model.MaxPathBytes)
+		err = badTarget("the path has more than the %d bytes that are allowed, and no S3 object has it",
+			model.MaxPathBytes)
 	}
 	e := clientError(err)
 	c.failed = e.Code

@@ -23,7 +23,8 @@ func TestErrors_ThePythonClientKnowsEachCode(t *testing.T) {
 	// An answer to HEAD has no body, so the client reads the code off its status.
 	for code, a := range statuses {
 		if byDefault := a.status == 400 || a.status == 405 || a.status == 500; !byDefault {
-			assert.True(t, bytes.Contains(source, fmt.Appendf(nil, `%d: "`, a.status)), "errors.py lacks the status %d of %s", a.status, code)
+			assert.True(t, bytes.Contains(source, fmt.Appendf(nil, `%d: "`, a.status)),
+				"errors.py lacks the status %d of %s", a.status, code)
 		}
 	}
 }
@@ -50,6 +51,7 @@ func TestAnswers_AlwaysSayHowLongTheirBodyIs(t *testing.T) {
 func TestReadFiles_APlainFileHasOneHeaderBlock(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.stored("/vectors/run7/1.npy", pattern(3200))
-	r := w.do("POST", "http://tiercel/api/v1/storage/batch/read", strings.NewReader(`{"paths":["/vectors/run7/1.npy"]}`))
+	r := w.do("POST",
+		"http://tiercel/api/v1/storage/batch/read", strings.NewReader(`{"paths":["/vectors/run7/1.npy"]}`))
 	assert.Len(t, r.body, tarBlock+7*tarBlock+2*tarBlock)
 }

@@ -70,7 +70,8 @@ func (w *writeConditions) resolveDate(ctx context.Context, gw Gateway, tenant, p
 	case err != nil:
 		return err
 	case lastModified(stat.Row).After(w.unmodified):
-		return model.Errorf(model.CodePreconditionFailed, "read conditions", "the file was modified after the date in If-Unmodified-Since")
+		return model.Errorf(model.CodePreconditionFailed, "read conditions",
+			"the file was modified after the date in If-Unmodified-Since")
 	default:
 		w.versions = []uint64{stat.Row.Version}
 	}
@@ -89,10 +90,12 @@ func (w *writeConditions) foresee(ctx context.Context, gw Gateway, req *model.Pu
 		return nil
 	}
 	now := stat.GetRow().GetVersion() // 0: there is no file
-	if !(w.mustNotExist && now != 0 || w.mustExist && now == 0 || len(w.versions) > 0 && (now == 0 || !slices.Contains(w.versions, now))) {
+	if !(w.mustNotExist && now != 0 || w.mustExist && now == 0 ||
+		len(w.versions) > 0 && (now == 0 || !slices.Contains(w.versions, now))) {
 		return nil
 	}
-	return model.Errorf(model.CodePreconditionFailed, "read conditions", "the file is at version %d (0: there is none), which the condition excludes", now).
+	return model.Errorf(model.CodePreconditionFailed, "read conditions",
+		"the file is at version %d (0: there is none), which the condition excludes", now).
 		With(model.DetailReason, "precondition").With("current_version", strconv.FormatUint(now, 10))
 }
 
@@ -116,7 +119,8 @@ type readConditions struct {
 // If-None-Match or If-Range is ignored, and the whole file is sent. A malformed If-Match is refused, since its sender
 // wants one version and no other.
 func parseReadConditions(h *headers) (c readConditions, err error) {
-	if h.ifMatch == nil && h.ifNoneMatch == nil && h.ifModifiedSince == nil && h.ifUnmodifiedSince == nil && h.ifRange == nil {
+	if h.ifMatch == nil && h.ifNoneMatch == nil && h.ifModifiedSince == nil && h.ifUnmodifiedSince == nil &&
+		h.ifRange == nil {
 		return c, nil
 	}
 	if c.match, err = parseTagList("If-Match", h.ifMatch); err != nil {

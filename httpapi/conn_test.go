@@ -45,7 +45,9 @@ func TestConn_AClientThatHasPausedForItsGraceIsLookedAtOften(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			limits := Config{CrowdedStallTimeout: time.Hour, StallTimeout: 24 * time.Hour}.withDefaults()
 			below := &silentConn{}
-			own := &conn{Conn: below, owner: newListener(nil, &limits, newMetrics(prometheus.NewRegistry()), nil), pacing: true}
+			own := &conn{
+				Conn: below, owner: newListener(nil, &limits, newMetrics(prometheus.NewRegistry()), nil), pacing: true,
+			}
 			_, err := transfer(own)
 			assert.ErrorIs(t, err, net.ErrClosed)
 			assert.Greater(t, below.waits[0], 30*time.Minute)
@@ -92,9 +94,11 @@ func TestConn_AWriteThatMadeProgressBeforeItsDeadlineGoesOn(t *testing.T) {
 		{"a pause", []int{0, 3, 0, 0}, Config{}, text, false},
 		{"a stall", []int{0}, Config{StallTimeout: 1}, "", true},
 		{"progress, then a stall", []int{3, 0}, Config{StallTimeout: 1}, "012", true},
-		{"a pause that others have no time for", []int{3, 0}, Config{CrowdedStallTimeout: 1, Crowded: always}, "012", true},
+		{"a pause that others have no time for", []int{3, 0},
+			Config{CrowdedStallTimeout: 1, Crowded: always}, "012", true},
 		{"progress below the minimum rate", []int{3}, Config{RateGrace: 1, MinBytesPerSecond: 1 << 60}, text, false},
-		{"the same while others wait", []int{3}, Config{RateGrace: 1, MinBytesPerSecond: 1 << 60, Crowded: always}, "012", true},
+		{"the same while others wait", []int{3},
+			Config{RateGrace: 1, MinBytesPerSecond: 1 << 60, Crowded: always}, "012", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			limits := c.limits.withDefaults()

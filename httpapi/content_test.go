@@ -69,13 +69,15 @@ func TestDigests_AreVerifiedOrRefused(t *testing.T) {
 	w := inMemory(t, Config{})
 	wantError(t, w.do("PUT", fileURL+"/a", nil, "Content-MD5: "+right5), 400, "invalid_argument")
 	assert.Equal(t, 201, w.do("PUT", fileURL+"/a", nil, "Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg==").status, "of nothing")
-	wantError(t, w.do("POST", "http://tiercel/api/v1/storage/move", strings.NewReader(`{"from":"/a","to":"/b"}`), "Content-MD5: "+right5), 400, "invalid_argument")
+	wantError(t, w.do("POST", "http://tiercel/api/v1/storage/move", strings.NewReader(`{"from":"/a","to":"/b"}`),
+		"Content-MD5: "+right5), 400, "invalid_argument")
 }
 
 func TestKeptHeaders_ComeBackWithTheFile(t *testing.T) {
 	w := inMemory(t, Config{})
 	sent := map[string]string{
-		"Cache-Control": "max-age=5, public", "Content-Disposition": `attachment; filename="ä.bin"`, "Content-Encoding": "gzip",
+		"Cache-Control": "max-age=5, public", "Content-Disposition": `attachment; filename="ä.bin"`,
+		"Content-Encoding": "gzip",
 		"Content-Language": "de, en", "Expires": "0", "X-Meta-Cache-Control": "mine", "Content-Type": "text/plain",
 	}
 	var headers []string
@@ -84,7 +86,8 @@ func TestKeptHeaders_ComeBackWithTheFile(t *testing.T) {
 	}
 	tag := w.put("/a", []byte("hello"), headers...).header.Get("ETag")
 	for name, r := range map[string]reply{
-		"GET": w.get("/a"), "HEAD": w.do("HEAD", fileURL+"/a", nil), "a range": w.get("/a", "Range: bytes=0-1"), "304": w.get("/a", "If-None-Match: "+tag),
+		"GET": w.get("/a"), "HEAD": w.do("HEAD", fileURL+"/a", nil), "a range": w.get("/a", "Range: bytes=0-1"),
+		"304": w.get("/a", "If-None-Match: "+tag),
 	} {
 		for header, value := range sent {
 			assert.Equal(t, []string{value}, r.header.Values(header), "%s: %s", name, header)
@@ -125,12 +128,15 @@ func TestWrites_HoldToIfUnmodifiedSince(t *testing.T) {
 func TestPut_TheDefaultTypeOfFormsIsNotTheFilesType(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.put("/untyped", []byte("a=b&c\r\n%20"))
-	for _, sent := range []string{"application/x-www-form-urlencoded", "Application/X-WWW-Form-Urlencoded ; charset=UTF-8"} {
+	for _, sent := range []string{
+		"application/x-www-form-urlencoded", "Application/X-WWW-Form-Urlencoded ; charset=UTF-8",
+	} {
 		w.put("/a", []byte("a=b&c\r\n%20"), "Content-Type: "+sent)
 		got := w.get("/a")
 		assert.Equal(t, "a=b&c\r\n%20", string(got.body), "stored as it was sent")
 		assert.Equal(t, w.get("/untyped").header.Get("Content-Type"), got.header.Get("Content-Type"))
 	}
-	refused := wantError(t, w.do("PUT", fileURL+"/a", strings.NewReader("x"), "Content-Type: Multipart/Form-Data; boundary=x"), 400, "invalid_argument")
+	refused := wantError(t, w.do("PUT", fileURL+"/a", strings.NewReader("x"),
+		"Content-Type: Multipart/Form-Data; boundary=x"), 400, "invalid_argument")
 	assert.Contains(t, refused.Error.Message, "curl -T")
 }

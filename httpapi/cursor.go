@@ -26,8 +26,10 @@ func encodeCursor(tenant, prefix, delimiter, place string) string {
 }
 
 func decodeCursor(cursor, tenant, prefix, delimiter string) (place string, err error) {
-	const longest = 4 + model.MaxStoredPathBytes + 8 + maxTenantPlace                                     // a gateway may mark a place behind a prefix, or in the files of a tenant
-	if len(cursor) <= base64.RawURLEncoding.EncodedLen(longest) && !strings.ContainsAny(cursor, "\r\n") { // the decoder passes over them
+	// a gateway may mark a place behind a prefix, or in the files of a tenant
+	const longest = 4 + model.MaxStoredPathBytes + 8 + maxTenantPlace
+	// the decoder passes over them
+	if len(cursor) <= base64.RawURLEncoding.EncodedLen(longest) && !strings.ContainsAny(cursor, "\r\n") {
 		raw, err := base64.RawURLEncoding.Strict().DecodeString(cursor)
 		if err == nil && len(raw) > 4 {
 			place = string(raw[4:])
@@ -37,7 +39,8 @@ func decodeCursor(cursor, tenant, prefix, delimiter string) (place string, err e
 		}
 	}
 	return "", model.Errorf(model.CodeInvalidArgument, "list",
-		"the cursor is not one of this listing; send next_cursor as it came, with the same parameters, or none to begin")
+		"the cursor is not one of this listing; send next_cursor as it came, with the same parameters, "+
+			"or none to begin")
 }
 
 func cursorSum(parts ...string) uint32 {
@@ -57,7 +60,9 @@ func checkDelimiter(delimiter string) error {
 		return nil
 	}
 	if n := utf8.RuneCountInString(delimiter); n != 1 {
-		return model.Errorf(model.CodeInvalidArgument, "list", "the delimiter has %d characters; it is \"/\" or absent", n)
+		return model.Errorf(model.CodeInvalidArgument, "list",
+			"the delimiter has %d characters; it is \"/\" or absent", n)
 	}
-	return model.Errorf(model.CodeInvalidArgument, "list", "the delimiter %q is not supported; it is \"/\" or absent", delimiter)
+	return model.Errorf(model.CodeInvalidArgument, "list",
+		"the delimiter %q is not supported; it is \"/\" or absent", delimiter)
 }

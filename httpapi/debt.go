@@ -23,7 +23,9 @@ func (c *call) learnDebt(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 	if err != nil {
 		return
 	}
-	d := &api.StatusReplication{DebtBytes: noDebt(), OldestDebtSeconds: new(float64), PendingOperations: int64(told.PendingOperations)}
+	d := &api.StatusReplication{
+		DebtBytes: noDebt(), OldestDebtSeconds: new(float64), PendingOperations: int64(told.PendingOperations),
+	}
 	for _, t := range told.Tiers {
 		d.DebtBytes[strconv.Itoa(int(t.Tier))] = int64(t.DebtBytes)
 		*d.OldestDebtSeconds = max(*d.OldestDebtSeconds, t.OldestDebtSeconds)
@@ -85,7 +87,8 @@ func (c *call) showReplication() error {
 	out := api.Replication{PendingOperations: int64(reply.PendingOperations), Tiers: []api.TierReplication{}}
 	for _, t := range reply.Tiers {
 		a := api.TierReplication{
-			Tier: int(t.Tier), Name: model.Tier(t.Tier).Name(), DebtBytes: int64(t.DebtBytes), OldestDebtSeconds: t.OldestDebtSeconds,
+			Tier: int(t.Tier), Name: model.Tier(t.Tier).Name(), DebtBytes: int64(t.DebtBytes),
+			OldestDebtSeconds: t.OldestDebtSeconds,
 			Volumes: api.VolumeCounts{
 				Open: int64(t.Open), Sealed: int64(t.Sealed), Retiring: int64(t.Retiring),
 				Degraded: int64(t.Degraded), Stranded: int64(t.Stranded), Lost: int64(t.Lost),
@@ -93,7 +96,9 @@ func (c *call) showReplication() error {
 			Followers: []api.Follower{},
 		}
 		for _, f := range t.Followers {
-			a.Followers = append(a.Followers, api.Follower{WorkerID: f.Node, LagBytes: int64(f.LagBytes), LagMs: f.LagMs})
+			a.Followers = append(a.Followers, api.Follower{
+				WorkerID: f.Node, LagBytes: int64(f.LagBytes), LagMs: f.LagMs,
+			})
 		}
 		out.Tiers = append(out.Tiers, a)
 	}

@@ -57,7 +57,8 @@ func readDigests(h *headers) ([]digest, error) {
 			text, ends := bytes.CutSuffix(text, []byte(f.quote))
 			d, ok := newDigest(f.name, algorithm, text)
 			if !begins || !ends || !ok {
-				return nil, badHeader("the %s of %s must be written %s=%s<base64>%s", algorithm, f.name, algorithm, f.quote, f.quote)
+				return nil, badHeader("the %s of %s must be written %s=%s<base64>%s", algorithm, f.name, algorithm,
+					f.quote, f.quote)
 			}
 			found = append(found, d)
 		}
@@ -91,7 +92,8 @@ func digestIn(trailer []byte) string {
 func verify(digests []digest) error {
 	for _, d := range digests {
 		if got := d.sum.Sum(nil); !bytes.Equal(got, d.want) {
-			return model.Errorf(model.CodeInvalidArgument, "read body", "the body does not match its %s: its %s is %s; nothing was stored",
+			return model.Errorf(model.CodeInvalidArgument, "read body",
+				"the body does not match its %s: its %s is %s; nothing was stored",
 				d.header, d.algorithm, base64.StdEncoding.EncodeToString(got))
 		}
 	}

@@ -72,7 +72,8 @@ func TestOpenAPI_ReferencesAndFieldsResolve(t *testing.T) {
 	doc, text := readDocument(t)
 	defined := map[string]bool{}
 	for kind, of := range map[string]map[string]json.RawMessage{
-		"parameters": doc.Components.Parameters, "responses": doc.Components.Responses, "schemas": doc.Components.Schemas} {
+		"parameters": doc.Components.Parameters, "responses": doc.Components.Responses,
+		"schemas": doc.Components.Schemas} {
 		for name := range of {
 			defined["#/components/"+kind+"/"+name] = true
 		}
@@ -99,7 +100,8 @@ func TestOpenAPI_ReferencesAndFieldsResolve(t *testing.T) {
 	for _, item := range items.Items {
 		assertDescribed(t, doc, "BatchItem", item)
 	}
-	assertDescribed(t, doc, "BatchEnded", w.do("POST", batchURL, strings.NewReader("\x00\x01"), "Content-Type: "+typeRecords).body)
+	assertDescribed(t, doc, "BatchEnded",
+		w.do("POST", batchURL, strings.NewReader("\x00\x01"), "Content-Type: "+typeRecords).body)
 	assertDescribed(t, doc, "BatchEnded", w.do("POST", batchURL, strings.NewReader("x"), "Content-Type: "+typeTar).body)
 	assertDescribed(t, doc, "ClusterStatus", w.do("GET", "http://tiercel/api/v1/storage/cluster/status", nil).body)
 }
@@ -128,12 +130,17 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	}
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
 		return &messages.ClusterStatusReply{
-			Cluster: &messages.ClusterRow{ClusterId: "c-1", Generation: 2, Term: 7, Master: "n-1", MasterSinceUnixMs: 1772600767089},
-			Totals:  []*messages.TenantRow{{UsedBytes: 100, Files: 3}},
-			Volumes: []*messages.VolumeRow{{CommittedEnd: 150, Members: make([]*messages.VolumeMember, 2)}},
-			Workers: []*messages.WorkerRow{{Address: "a:1", DiskType: "nvme"}}, WorkerNodes: []string{"n-1"}, Ready: true,
-			Capacity: []*messages.CapacityReport{{TotalBytes: 10, UsedBytes: 4, FreeBytes: 6, WritableBytes: 6, DiskType: "nvme"}},
-			State:    "healthy", Warnings: warning.Other.Each("one copy only"),
+			Cluster: &messages.ClusterRow{
+				ClusterId: "c-1", Generation: 2, Term: 7, Master: "n-1", MasterSinceUnixMs: 1772600767089,
+			},
+			Totals:      []*messages.TenantRow{{UsedBytes: 100, Files: 3}},
+			Volumes:     []*messages.VolumeRow{{CommittedEnd: 150, Members: make([]*messages.VolumeMember, 2)}},
+			Workers:     []*messages.WorkerRow{{Address: "a:1", DiskType: "nvme"}},
+			WorkerNodes: []string{"n-1"}, Ready: true,
+			Capacity: []*messages.CapacityReport{
+				{TotalBytes: 10, UsedBytes: 4, FreeBytes: 6, WritableBytes: 6, DiskType: "nvme"},
+			},
+			State: "healthy", Warnings: warning.Other.Each("one copy only"),
 		}, nil
 	}
 	assert.JSONEq(t, `{"cluster_id":"c-1","epoch":"2.7","state":"healthy",
@@ -147,7 +154,9 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	 "unknown":["license"]}`, status())
 
 	w.gw.notReady = "the master is away"
-	assert.Contains(t, status(), `"replication":{"debt_bytes":{"1":0,"2":0,"3":0},"oldest_debt_seconds":null,"pending_operations":2}`, "the catalog's rows say the rest")
+	assert.Contains(t, status(),
+		`"replication":{"debt_bytes":{"1":0,"2":0,"3":0},"oldest_debt_seconds":null,"pending_operations":2}`,
+		"the catalog's rows say the rest")
 	assert.Contains(t, status(), `"unknown":["replication.oldest_debt_seconds","license"]`)
 
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
@@ -177,7 +186,9 @@ func TestProbes_SayUpAndReady(t *testing.T) {
 
 func TestMetrics_CountRequestsByRouteAndNeverByPath(t *testing.T) {
 	reg := prometheus.NewRegistry()
-	others := prometheus.NewCounter(prometheus.CounterOpts{Name: "tiercel_other_things_total", Help: "Of another package."})
+	others := prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "tiercel_other_things_total", Help: "Of another package.",
+	})
 	reg.MustRegister(others)
 	w := inMemory(t, Config{Registry: reg})
 	w.put("/secret", pattern(100_000))
@@ -243,7 +254,8 @@ func TestOpenAPI_EveryRequestHasAnExampleThatCanBeSent(t *testing.T) {
 			}
 			for _, p := range o.Parameters {
 				p = resolve(p)
-				assert.False(t, p.Required && p.Example == nil, "%s %s: the required parameter %s needs an example", method, path, p.Name)
+				assert.False(t, p.Required && p.Example == nil,
+					"%s %s: the required parameter %s needs an example", method, path, p.Name)
 			}
 			sendable := false
 			for _, body := range o.RequestBody.Content {

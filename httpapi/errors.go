@@ -52,7 +52,8 @@ func clientError(err error) *model.Error {
 		}
 	case errors.Is(err, context.DeadlineExceeded):
 		return &model.Error{Code: model.CodeDeadlineExceeded, Err: err,
-			Message: "the request was not finished in its time; a write may still take effect, so read before trying again"}
+			Message: "the request was not finished in its time; a write may still take effect, " +
+				"so read before trying again"}
 	case errors.Is(err, context.Canceled):
 		return &model.Error{Code: model.CodeUnavailable, Err: err,
 			Message: "this node is shutting down; try another one, or again later"}

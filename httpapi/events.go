@@ -22,7 +22,9 @@ func (c *call) listEvents() error {
 	if err != nil {
 		return err
 	}
-	a := api.EventList{Events: []api.Event{}, OldestID: page.GetOldest(), NewestID: page.GetNewest(), Unchecked: unchecked}
+	a := api.EventList{
+		Events: []api.Event{}, OldestID: page.GetOldest(), NewestID: page.GetNewest(), Unchecked: unchecked,
+	}
 	for _, row := range page.GetEvents() {
 		d := events.Describe(row)
 		e := api.Event{

@@ -29,7 +29,8 @@ func (c *call) readExplain() (r explainRequest, err error) {
 	switch r.tier = tier; {
 	case known:
 	case query["tier"] != "":
-		return r, badQuery("the tier must be 1 (critical), 2 (important) or 3 (rebuildable), not %q", clip(query["tier"]))
+		return r, badQuery("the tier must be 1 (critical), 2 (important) or 3 (rebuildable), not %q",
+			clip(query["tier"]))
 	case r.path == "":
 		return r, badQuery("give a path, a tier, or both")
 	}
@@ -40,7 +41,8 @@ func (c *call) readExplain() (r explainRequest, err error) {
 	}
 	if size := query["size"]; size != "" {
 		if r.size, err = strconv.ParseUint(size, 10, 64); err != nil || r.size > model.MaxContentBytes {
-			return r, badQuery("the size must be a number of bytes up to %d, not %q", int64(model.MaxContentBytes), clip(size))
+			return r, badQuery("the size must be a number of bytes up to %d, not %q",
+				int64(model.MaxContentBytes), clip(size))
 		}
 	}
 	if len(r.from) > 128 {
@@ -65,7 +67,9 @@ func (c *call) explainPlacement() error {
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	reply, err := ask[*messages.ExplainPlacementReply](ctx, c.s.gw, &messages.ExplainPlacement{Tier: uint32(tier), Bytes: req.size, From: req.from})
+	reply, err := ask[*messages.ExplainPlacementReply](ctx, c.s.gw, &messages.ExplainPlacement{
+		Tier: uint32(tier), Bytes: req.size, From: req.from,
+	})
 	if err != nil {
 		return err
 	}
@@ -99,12 +103,17 @@ func hideSums(a *api.Explanation) {
 
 func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 	a := &api.Explanation{
-		Copies: int(r.Copies), Weights: api.PlacementTerms{FreeCapacity: r.WeightFree, DiskType: r.WeightDisk, IOLoad: r.WeightLoad, Latency: r.WeightLatency},
+		Copies: int(r.Copies),
+		Weights: api.PlacementTerms{
+			FreeCapacity: r.WeightFree, DiskType: r.WeightDisk, IOLoad: r.WeightLoad, Latency: r.WeightLatency,
+		},
 		Workers: []api.ScoredWorker{}, Choice: append([]string{}, r.Chosen...), OpenVolumes: []api.PlacedVolume{},
 	}
 	for _, w := range r.Workers {
 		j := api.ScoredWorker{
-			WorkerID: w.Node, Terms: api.PlacementTerms{FreeCapacity: w.Free, DiskType: w.Disk, IOLoad: w.Load, Latency: w.Latency}, Score: w.Score, Detail: w.Detail,
+			WorkerID: w.Node, Terms: api.PlacementTerms{
+				FreeCapacity: w.Free, DiskType: w.Disk, IOLoad: w.Load, Latency: w.Latency,
+			}, Score: w.Score, Detail: w.Detail,
 			OpenVolumes: int(w.Open), Chosen: w.Chosen > 0,
 		}
 		if w.Refusal != "" {
@@ -123,8 +132,8 @@ func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 
 func newPlacedVolume(v *messages.VolumeRow) api.PlacedVolume {
 	p := api.PlacedVolume{
-		VolumeID: v.Id, State: volumeStates[v.State], Tier: int(v.Tier), EndBytes: new(int64(max(v.CommittedEnd, v.SealedEnd))),
-		Members: []api.VolumeMember{}, Decision: v.Decision,
+		VolumeID: v.Id, State: volumeStates[v.State], Tier: int(v.Tier),
+		EndBytes: new(int64(max(v.CommittedEnd, v.SealedEnd))), Members: []api.VolumeMember{}, Decision: v.Decision,
 	}
 	for i, m := range v.Members {
 		a := api.VolumeMember{WorkerID: m.Node, Primary: i == 0, Verified: m.Verified, Cause: m.Cause}
@@ -137,7 +146,9 @@ func newPlacedVolume(v *messages.VolumeRow) api.PlacedVolume {
 }
 
 // whereIs says where a file is and why; nil when there is none.
-func (c *call) whereIs(ctx context.Context, req explainRequest, cluster *messages.ClusterRow) (*api.CurrentPlace, error) {
+func (c *call) whereIs(
+	ctx context.Context, req explainRequest, cluster *messages.ClusterRow,
+) (*api.CurrentPlace, error) {
 	stat, err := c.s.gw.Stat(ctx, req.tenant, req.path, true)
 	if model.CodeOf(err) == model.CodeNotFound {
 		return nil, nil
@@ -147,7 +158,8 @@ func (c *call) whereIs(ctx context.Context, req explainRequest, cluster *message
 	}
 	row := stat.Row
 	a := &api.CurrentPlace{
-		Version: row.Version, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), VolumeIDs: []uint64{}, Members: []string{}, Volumes: []api.PlacedVolume{},
+		Version: row.Version, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), VolumeIDs: []uint64{},
+		Members: []string{}, Volumes: []api.PlacedVolume{},
 	}
 	switch byTable, reason := c.s.gw.TierOf(cluster.GetTiers(), req.path); {
 	case row.TierAsked != 0:
@@ -155,7 +167,8 @@ func (c *call) whereIs(ctx context.Context, req explainRequest, cluster *message
 	case uint32(byTable) == row.Tier:
 		a.TierReason = reason
 	default:
-		a.TierReason = "it comes from the file's original path or an earlier table; moves and table changes keep the tier"
+		a.TierReason = "it comes from the file's original path or an earlier table; " +
+			"moves and table changes keep the tier"
 	}
 	for _, v := range stat.Volumes {
 		a.VolumeIDs = append(a.VolumeIDs, v.Id)

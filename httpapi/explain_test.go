@@ -36,9 +36,11 @@ func TestExplain_SaysWhereAFileIsAndWhy(t *testing.T) {
 	w.put("/models/m", []byte("xyz"))
 	w.put("/tmp/moved", []byte("x"))
 	for path, want := range map[string]string{
-		"/audit/asked": `"current":{"version":1,"size_bytes":1,"tier":2,"tier_reason":"it was asked for, when the file was stored or moved to the tier","volume_ids":[101],"members":["n-1"],"volumes":[{"volume_id":101,"state":"open",`,
-		"/models/m":    `"current":{"version":2,"size_bytes":3,"tier":1,"tier_reason":"the path begins with /models/"`,
-		"/tmp/moved":   `"tier":1,"tier_reason":"it comes from the file's original path or an earlier table`,
+		"/audit/asked": `"current":{"version":1,"size_bytes":1,"tier":2,"tier_reason":"it was asked for, ` +
+			`when the file was stored or moved to the tier","volume_ids":[101],"members":["n-1"],` +
+			`"volumes":[{"volume_id":101,"state":"open",`,
+		"/models/m":  `"current":{"version":2,"size_bytes":3,"tier":1,"tier_reason":"the path begins with /models/"`,
+		"/tmp/moved": `"tier":1,"tier_reason":"it comes from the file's original path or an earlier table`,
 	} {
 		r := w.do("GET", explainURL+"?path="+path, nil)
 		require.Equal(t, 200, r.status, "%s", r.body)
@@ -56,7 +58,10 @@ func TestExplain_TellsATenantItsOwnPlacementAndNoSumsOverOthers(t *testing.T) {
 	r := w.do("GET", explainURL+"?path=/models/m&size=5", nil, acme)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assertDescribed(t, doc, "Explanation", r.body)
-	for _, told := range []string{`"tier_reason":"the path begins with /models/"`, `"choice":["n-1"]`, `"members":["n-1"]`, `"decision":"`, `"end_bytes":null`} {
+	for _, told := range []string{
+		`"tier_reason":"the path begins with /models/"`, `"choice":["n-1"]`, `"members":["n-1"]`, `"decision":"`,
+		`"end_bytes":null`,
+	} {
 		assert.Contains(t, string(r.body), told)
 	}
 	for _, hidden := range []string{`"terms"`, `"score"`, `"detail"`, `"open_volumes":[{`} {

@@ -85,7 +85,9 @@ func (g *fakeGateway) store(req *model.PutRequest, content []byte) (*messages.Pu
 		return nil, model.Errorf(model.CodeInvalidArgument, "put", "the checksum differs")
 	}
 	old := g.files[req.Tenant+"\x00"+req.Path]
-	if err := judge(old, &messages.Conditions{MustExist: req.MustExist, MustNotExist: req.MustNotExist, Versions: req.Versions}); err != nil {
+	if err := judge(old, &messages.Conditions{
+		MustExist: req.MustExist, MustNotExist: req.MustNotExist, Versions: req.Versions,
+	}); err != nil {
 		return nil, err
 	}
 	g.version++
@@ -94,13 +96,15 @@ func (g *fakeGateway) store(req *model.PutRequest, content []byte) (*messages.Pu
 		tier = model.TierCritical
 	}
 	f := &fakeFile{row: &messages.FileRow{
-		Version: g.version, SizeBytes: uint64(len(content)), Crc32C: sum, Tier: uint32(tier), TierAsked: uint32(req.Tier),
-		ModifiedUnixMs: g.now.UnixMilli(), ContentType: req.ContentType, Meta: req.Meta,
+		Version: g.version, SizeBytes: uint64(len(content)), Crc32C: sum, Tier: uint32(tier),
+		TierAsked: uint32(req.Tier), ModifiedUnixMs: g.now.UnixMilli(), ContentType: req.ContentType, Meta: req.Meta,
 	}}
 	volume := 100 + g.version
 	g.contents[volume] = content
 	for at := 0; at < len(content); at += g.extentBytes {
-		f.extents = append(f.extents, &messages.Extent{Volume: volume, Offset: uint64(at), BodyBytes: uint64(min(g.extentBytes, len(content)-at))})
+		f.extents = append(f.extents, &messages.Extent{
+			Volume: volume, Offset: uint64(at), BodyBytes: uint64(min(g.extentBytes, len(content)-at)),
+		})
 	}
 	if len(f.extents) > 2 {
 		f.row.Manifest, f.row.ManifestExtents = g.version, uint64(len(f.extents))
@@ -109,7 +113,8 @@ func (g *fakeGateway) store(req *model.PutRequest, content []byte) (*messages.Pu
 	}
 	g.files[req.Tenant+"\x00"+req.Path] = f
 	return &messages.PutReply{Result: &messages.CommandResult{Version: g.version, Created: old == nil}, Row: f.row,
-		Volumes: []*messages.VolumeRow{openVolume(volume, uint32(tier), "n-1")}, EpochGeneration: 1, EpochTerm: 4, ReplicationFactor: 2, CopiesWanted: g.wanted}, nil
+		Volumes: []*messages.VolumeRow{openVolume(volume, uint32(tier), "n-1")}, EpochGeneration: 1, EpochTerm: 4,
+		ReplicationFactor: 2, CopiesWanted: g.wanted}, nil
 }
 
 func openVolume(id uint64, tier uint32, members ...string) *messages.VolumeRow {
@@ -154,19 +159,25 @@ func (g *fakeGateway) Stat(_ context.Context, tenant, path string, withVolumes b
 	}
 	f, err := g.find(tenant, path)
 	if err != nil && g.unchecked { // as the gateway answers it
-		return nil, model.Errorf(model.CodeNoMaster, "stat", "it may exist").With(model.DetailConsistency, model.ConsistencyUnchecked)
+		return nil, model.Errorf(model.CodeNoMaster, "stat", "it may exist").
+			With(model.DetailConsistency, model.ConsistencyUnchecked)
 	}
 	if err != nil {
 		return nil, err
 	}
-	reply := &messages.StatReply{Row: f.row, EpochGeneration: 1, EpochTerm: 5, ReplicationFactor: 2, CopiesWanted: g.wanted, Unchecked: g.unchecked}
+	reply := &messages.StatReply{
+		Row: f.row, EpochGeneration: 1, EpochTerm: 5, ReplicationFactor: 2, CopiesWanted: g.wanted,
+		Unchecked: g.unchecked,
+	}
 	if withVolumes {
 		reply.Volumes = []*messages.VolumeRow{openVolume(100+f.row.Version, f.row.Tier, "n-1")}
 	}
 	return reply, nil
 }
 
-func (g *fakeGateway) Extents(_ context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error) {
+func (g *fakeGateway) Extents(
+	_ context.Context, tenant, path string, row *messages.FileRow,
+) ([]*messages.Extent, error) {
 	f, err := g.find(tenant, path)
 	if err != nil || f.row.Version != row.Version {
 		return nil, model.Errorf(model.CodeNotFound, "extents", "the version is gone")
@@ -191,7 +202,9 @@ func (g *fakeGateway) ReadExtent(_ context.Context, e *messages.Extent, from, to
 
 func (g *fakeGateway) Remote(*messages.Extent) bool { return g.remote }
 
-func (g *fakeGateway) Delete(_ context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error) {
+func (g *fakeGateway) Delete(
+	_ context.Context, tenant, path string, cond *messages.Conditions,
+) (*messages.CommandResult, error) {
 	if g.onDelete != nil {
 		return g.onDelete()
 	}
@@ -239,7 +252,9 @@ func (g *fakeGateway) List(_ context.Context, req *messages.List) (*messages.Lis
 			break
 		}
 		if item == path {
-			reply.Files = append(reply.Files, &messages.ListedFile{Path: path, Row: g.files[req.Tenant+"\x00"+path].row})
+			reply.Files = append(reply.Files, &messages.ListedFile{
+				Path: path, Row: g.files[req.Tenant+"\x00"+path].row,
+			})
 		} else {
 			reply.Prefixes = append(reply.Prefixes, item)
 		}
@@ -248,7 +263,9 @@ func (g *fakeGateway) List(_ context.Context, req *messages.List) (*messages.Lis
 	return reply, nil
 }
 
-func (g *fakeGateway) Move(_ context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error) {
+func (g *fakeGateway) Move(
+	_ context.Context, tenant, from, to string, overwrite bool,
+) (*messages.CommandResult, error) {
 	if g.onMove != nil {
 		return g.onMove()
 	}
@@ -259,7 +276,10 @@ func (g *fakeGateway) Move(_ context.Context, tenant, from, to string, overwrite
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.files[tenant+"\x00"+to] != nil && !overwrite {
-		return &messages.CommandResult{Code: string(model.CodeConflict), Message: "there is a file already", Details: map[string]string{"path": to}}, nil
+		return &messages.CommandResult{
+			Code: string(model.CodeConflict), Message: "there is a file already",
+			Details: map[string]string{"path": to},
+		}, nil
 	}
 	delete(g.files, tenant+"\x00"+from)
 	g.files[tenant+"\x00"+to] = f
@@ -278,7 +298,9 @@ func (g *fakeGateway) Copy(_ context.Context, tenant, from, to string, overwrite
 	g.mu.Lock()
 	content := g.contents[100+f.row.Version]
 	g.mu.Unlock()
-	return g.store(&model.PutRequest{Tenant: tenant, Path: to, Tier: model.Tier(f.row.Tier), MustNotExist: !overwrite}, content)
+	return g.store(&model.PutRequest{
+		Tenant: tenant, Path: to, Tier: model.Tier(f.row.Tier), MustNotExist: !overwrite,
+	}, content)
 }
 
 func (g *fakeGateway) Retier(_ context.Context, req *model.RetierRequest) (*model.RetierResult, error) {

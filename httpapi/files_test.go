@@ -19,7 +19,9 @@ import (
 
 func TestFiles_ComeBackAsTheyWereSentInEverySize(t *testing.T) {
 	w := inMemory(t, Config{})
-	for _, size := range []int{0, 1, 4 << 10, 8<<10 + 1, smallFileBytes, smallFileBytes + 1, 256 << 10, 1<<20 + 1, 20 << 20} {
+	for _, size := range []int{
+		0, 1, 4 << 10, 8<<10 + 1, smallFileBytes, smallFileBytes + 1, 256 << 10, 1<<20 + 1, 20 << 20,
+	} {
 		for _, chunked := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%d bytes, chunked %v", size, chunked), func(t *testing.T) {
 				content := pattern(size)
@@ -50,7 +52,8 @@ func TestFiles_OfManyExtentsComeBackWhole(t *testing.T) {
 
 func TestFiles_KeepTheirAttributes(t *testing.T) {
 	w := inMemory(t, Config{})
-	r := w.put("/models/ä b.bin", []byte("hello"), "Content-Type: text/x; q=1", "X-Meta-Run-ID: Läufer 7", "X-Meta-Empty: ", "X-Storage-Tier: 2",
+	r := w.put("/models/ä b.bin", []byte("hello"), "Content-Type: text/x; q=1", "X-Meta-Run-ID: Läufer 7",
+		"X-Meta-Empty: ", "X-Storage-Tier: 2",
 		"X-Tenant-ID: acme", "X-Storage-Colour: red", "Idempotency-Key: k1")
 	assert.Equal(t, 201, r.status)
 	put := w.gw.puts[0]
@@ -111,11 +114,16 @@ func TestReceipt_CountsACopyAsDurableOnlyWhereItsVolumesSaySo(t *testing.T) {
 		durable uint32
 		copies  []replica
 	}{
-		{"tier 1 open: every member has fsynced", []*messages.VolumeRow{openVolume(1, 1, "a", "b")}, 2, []replica{{"a", 1, true, true}, {"b", 1, true, true}}},
-		{"tier 2 open: only the primary is known", []*messages.VolumeRow{openVolume(1, 2, "a", "b")}, 1, []replica{{"a", 1, true, true}, {"b", 1, false, false}}},
-		{"tier 3 open: there, not fsynced", []*messages.VolumeRow{openVolume(1, 3, "a")}, 0, []replica{{"a", 1, false, true}}},
-		{"sealed: what is verified", []*messages.VolumeRow{sealed(2, true, false)}, 1, []replica{{"a", 1, true, true}, {"b", 1, false, false}}},
-		{"two volumes on different workers", []*messages.VolumeRow{openVolume(1, 1, "a", "b"), openVolume(2, 1, "a")}, 1,
+		{"tier 1 open: every member has fsynced", []*messages.VolumeRow{openVolume(1, 1, "a", "b")}, 2,
+			[]replica{{"a", 1, true, true}, {"b", 1, true, true}}},
+		{"tier 2 open: only the primary is known", []*messages.VolumeRow{openVolume(1, 2, "a", "b")}, 1,
+			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
+		{"tier 3 open: there, not fsynced", []*messages.VolumeRow{openVolume(1, 3, "a")}, 0,
+			[]replica{{"a", 1, false, true}}},
+		{"sealed: what is verified", []*messages.VolumeRow{sealed(2, true, false)}, 1,
+			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
+		{"two volumes on different workers",
+			[]*messages.VolumeRow{openVolume(1, 1, "a", "b"), openVolume(2, 1, "a")}, 1,
 			[]replica{{"a", 2, true, true}, {"b", 1, false, false}}},
 		{"no volume: an empty file", nil, 0, nil},
 	} {
@@ -155,7 +163,8 @@ func TestPut_JudgesConditionsInTheGateway(t *testing.T) {
 	require.Equal(t, 200, second.status)
 	wantError(t, put("If-Match: "+first.header.Get("ETag")), 412, "precondition_failed")
 	assert.Equal(t, 200, put("If-Match: *").status)
-	for _, bad := range []string{`If-None-Match: "x"`, "If-Match: x", `If-Match: "x" "y"`, `If-Match: "x`, "If-Match: ", "If-Match: ,,",
+	for _, bad := range []string{`If-None-Match: "x"`, "If-Match: x", `If-Match: "x" "y"`, `If-Match: "x`, "If-Match: ",
+		"If-Match: ,,",
 		`If-Match: w/"x"`, `If-Match: *, "x"`} {
 		wantError(t, put(bad), 400, "invalid_argument")
 	}
@@ -243,18 +252,23 @@ func TestRetier_PassesOnePathOrOnePrefix(t *testing.T) {
 	w.gw.onRetier = func(req *model.RetierRequest) (*model.RetierResult, error) {
 		got = req
 		return &model.RetierResult{Moved: 2, Unchanged: 1, Bytes: 30, Next: "/a/z",
-			Failed: []model.RetierFailure{{Path: "/a/x", Err: model.Errorf(model.CodeClusterFull, "retier", "no room")}}}, nil
+			Failed: []model.RetierFailure{
+				{Path: "/a/x", Err: model.Errorf(model.CodeClusterFull, "retier", "no room")},
+			}}, nil
 	}
 	post := func(body string) reply {
 		return w.do("POST", "http://tiercel/api/v1/storage/retier", strings.NewReader(body), "X-Tenant-ID: acme")
 	}
 	r := post(`{"prefix":"/a/","tier":3}`)
 	assert.Equal(t, &model.RetierRequest{Tenant: "acme", Prefix: "/a/", Tier: 3}, got)
-	assert.JSONEq(t, `{"moved":2,"unchanged":1,"moved_bytes":30,"failed":[{"path":"/a/x","code":"cluster_full","message":"no room"}],"next":"/a/z"}`, string(r.body))
+	assert.JSONEq(t, `{"moved":2,"unchanged":1,"moved_bytes":30,"failed":[{"path":"/a/x","code":"cluster_full",`+
+		`"message":"no room"}],"next":"/a/z"}`, string(r.body))
 	require.Equal(t, 200, post(`{"path":"/a/b","tier":1}`).status)
 	assert.Equal(t, &model.RetierRequest{Tenant: "acme", Path: "/a/b", Tier: 1}, got)
-	for _, bad := range []string{`{"tier":1}`, `{"path":"/a","prefix":"/a","tier":1}`, `{"path":"/a"}`, `{"path":"/a","tier":4}`, `{"path":"/a","tier":"1"}`,
-		`{"path":"/a/","tier":1}`, `{"prefix":"","tier":1}`, `{"prefix":"a","tier":1}`, `{"prefix":7,"tier":1}`, `{"path":"/a","tier":1.0}`} {
+	for _, bad := range []string{`{"tier":1}`, `{"path":"/a","prefix":"/a","tier":1}`, `{"path":"/a"}`,
+		`{"path":"/a","tier":4}`, `{"path":"/a","tier":"1"}`,
+		`{"path":"/a/","tier":1}`, `{"prefix":"","tier":1}`, `{"prefix":"a","tier":1}`, `{"prefix":7,"tier":1}`,
+		`{"path":"/a","tier":1.0}`} {
 		wantError(t, post(bad), 400, "invalid_argument")
 	}
 }

@@ -19,7 +19,8 @@ import (
 func fuzzBatch(f *testing.F, format string) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		pool := memory{credit: credit.New(1<<20, 0)}
-		in := &batchBody{body: &body{from: bytes.NewReader(raw), size: int64(len(raw))}, batch: batchRequest{tenant: "default", prefix: "/p/", format: format},
+		in := &batchBody{body: &body{from: bytes.NewReader(raw), size: int64(len(raw))},
+			batch:  batchRequest{tenant: "default", prefix: "/p/", format: format},
 			memory: share{of: &pool}, answer: &batchAnswer{spool: &spool{}}}
 		if len(raw) == 0 {
 			in.body.err = io.EOF // as openBody has it
@@ -32,11 +33,13 @@ func fuzzBatch(f *testing.F, format string) {
 				break
 			}
 			if err != nil {
-				require.Contains(t, []model.Code{model.CodeInvalidArgument, model.CodeOverloaded}, model.CodeOf(err), "%v", err)
+				require.Contains(t, []model.Code{model.CodeInvalidArgument, model.CodeOverloaded},
+					model.CodeOf(err), "%v", err)
 				break
 			}
 			if it.Err != nil {
-				require.Contains(t, []model.Code{model.CodeInvalidArgument, model.CodeTooLarge}, model.CodeOf(it.Err), "%v", it.Err)
+				require.Contains(t, []model.Code{model.CodeInvalidArgument, model.CodeTooLarge},
+					model.CodeOf(it.Err), "%v", it.Err)
 				continue
 			}
 			require.NoError(t, model.CheckPath(it.Path))
@@ -62,13 +65,15 @@ func FuzzBatchTar(f *testing.F) {
 }
 
 func FuzzBatchNDJSON(f *testing.F) {
-	f.Add([]byte(lineOf("/a", "1") + "\n\r\n" + lineOf("b/../c", "x") + "{}\n{\"path\":\"/d\",\"data_base64\":\"eA==\",\"tier\":2}"))
+	f.Add([]byte(lineOf("/a", "1") + "\n\r\n" + lineOf("b/../c", "x") +
+		"{}\n{\"path\":\"/d\",\"data_base64\":\"eA==\",\"tier\":2}"))
 	f.Add([]byte("[\n\"\n{\"path\":null,\"tier\":null,\"data_base64\":null}\n\xff"))
 	fuzzBatch(f, typeNDJSON)
 }
 
 func FuzzBatchRecords(f *testing.F) {
-	f.Add(recordsOf(f, &messages.BatchRecord{Path: "/a", Data: []byte("1")}, &messages.BatchRecord{Path: "..", Tier: 9}, &messages.BatchRecord{}))
+	f.Add(recordsOf(f, &messages.BatchRecord{Path: "/a", Data: []byte("1")}, &messages.BatchRecord{Path: "..", Tier: 9},
+		&messages.BatchRecord{}))
 	f.Add([]byte{0, 0, 0xff, 0xff, 0xff, 0x7f})
 	fuzzBatch(f, typeRecords)
 }

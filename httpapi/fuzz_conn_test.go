@@ -82,7 +82,8 @@ func FuzzConnection(f *testing.F) {
 	put := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\n"
 	for _, seed := range []string{
 		"GET /healthz HTTP/1.1\r\nHost: h\r\n\r\nGET /nothing HTTP/1.1\r\nHost: h\r\n\r\n",
-		put + "Content-Length: 5\r\n\r\nhelloGET " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nRange: bytes=1-2,4-\r\n\r\n",
+		put + "Content-Length: 5\r\n\r\nhelloGET " + filesPrefix +
+			"a HTTP/1.1\r\nHost: h\r\nRange: bytes=1-2,4-\r\n\r\n",
 		put + "Transfer-Encoding: chunked\r\n\r\n3;x=\"y\"\r\nabc\r\n0\r\nX-T: 1\r\n\r\n",
 		put + "Expect: 100-continue\r\nContent-Length: 1\r\nX-Meta-A: b\r\n\r\na",
 		put + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
@@ -91,21 +92,33 @@ func FuzzConnection(f *testing.F) {
 		"PUT " + basePath + "/tiers/3/config HTTP/1.1\r\nHost: h\r\nContent-Length: 12\r\n\r\n{\"copies\":2}",
 		"GET " + basePath + "/files?prefix=/a&limit=2&delimiter=/ HTTP/1.1\r\nHost: h\r\n\r\n",
 		"GET http://h" + basePath + "/cluster/placement/explain?path=/a&tier=9 HTTP/1.0\r\n\r\n",
-		"POST " + basePath + "/quotas HTTP/1.1\r\nHost: h\r\nContent-Length: 32\r\n\r\n{\"tenant\":\"acme\",\"limit_bytes\":1}",
+		"POST " + basePath +
+			"/quotas HTTP/1.1\r\nHost: h\r\nContent-Length: 32\r\n\r\n{\"tenant\":\"acme\",\"limit_bytes\":1}",
 		"PUT " + basePath + "/license HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\nabc",
 		"POST " + basePath + "/copy HTTP/1.1\r\nHost: h\r\nContent-Length: 23\r\n\r\n{\"from\":\"/a\",\"to\":\"/b\"}",
 		"POST " + basePath + "/retier HTTP/1.1\r\nHost: h\r\nContent-Length: 22\r\n\r\n{\"path\":\"/a\",\"tier\":2}",
-		"POST " + basePath + "/cluster/scrub HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer x\r\nContent-Length: 2\r\n\r\n{}",
-		"POST " + basePath + "/cluster/master/promote HTTP/1.1\r\nHost: h\r\nContent-Length: 19\r\n\r\n{\"worker_id\":\"n-1\"}",
+		"POST " + basePath +
+			"/cluster/scrub HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer x\r\nContent-Length: 2\r\n\r\n{}",
+		"POST " + basePath +
+			"/cluster/master/promote HTTP/1.1\r\nHost: h\r\nContent-Length: 19\r\n\r\n{\"worker_id\":\"n-1\"}",
 		"GET " + basePath + "/quotas?tenant=acme&limit=2 HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-ro\r\n\r\n",
-		"POST " + basePath + "/quotas/verify HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\nContent-Length: 0\r\n\r\n",
-		"PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nauthorization: bearer acme-rw\r\nX-Tenant-ID: acme\r\nContent-Length: 1\r\n\r\naGET " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer umbrella\r\n\r\n",
-		"PUT " + basePath + "/license HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\nContent-Length: 9\r\n\r\nTIERCEL a",
-		"POST " + basePath + "/batch?prefix=/p&tier=2 HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\nContent-Type: application/x-ndjson\r\nContent-Length: 34\r\n\r\n{\"path\":\"/a\",\"data_base64\":\"eA==\"}",
-		"POST " + basePath + "/batch/read HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-ro\r\nContent-Length: 16\r\n\r\n{\"paths\":[\"/a\"]}",
-		"POST " + basePath + "/cluster/rebalance HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-rw\r\nContent-Length: 16\r\n\r\n{\"dry_run\":true}",
+		"POST " + basePath +
+			"/quotas/verify HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\nContent-Length: 0\r\n\r\n",
+		"PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nauthorization: bearer acme-rw\r\nX-Tenant-ID: acme\r\n" +
+			"Content-Length: 1\r\n\r\naGET " + filesPrefix +
+			"a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer umbrella\r\n\r\n",
+		"PUT " + basePath +
+			"/license HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\nContent-Length: 9\r\n\r\nTIERCEL a",
+		"POST " + basePath + "/batch?prefix=/p&tier=2 HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n" +
+			"Content-Type: application/x-ndjson\r\nContent-Length: 34\r\n\r\n" +
+			"{\"path\":\"/a\",\"data_base64\":\"eA==\"}",
+		"POST " + basePath + "/batch/read HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-ro\r\nContent-Length: " +
+			"16\r\n\r\n{\"paths\":[\"/a\"]}",
+		"POST " + basePath + "/cluster/rebalance HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-rw\r\n" +
+			"Content-Length: 16\r\n\r\n{\"dry_run\":true}",
 		"GET " + basePath + "/cluster/backup HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\n\r\n",
-		"DELETE " + filesPrefix + "%61 HTTP/1.1\r\nHost: h\r\nIf-Match: \"x\", W/\"y\"\r\n\r\n", "\x16\x03\x01\x00", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+		"DELETE " + filesPrefix + "%61 HTTP/1.1\r\nHost: h\r\nIf-Match: \"x\", W/\"y\"\r\n\r\n", "\x16\x03\x01\x00",
+		"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 	} {
 		f.Add([]byte(seed))
 	}
@@ -122,10 +135,14 @@ func FuzzConnection(f *testing.F) {
 		readAnswers(t, answer)
 
 		// Nobody who sends it knows a token: nothing is stored or told.
-		gw, answer, broken = speakTo(t, Config{Tokens: bearers{}, Audit: func(a Action) { t.Errorf("done by nobody: %+v", a) }, Refused: func(a Action) {
-			require.Equal(t, Action{At: a.At, RequestID: a.RequestID, Remote: "127.0.0.1:2", Method: a.Method, Route: a.Route, Outcome: "unauthenticated", Status: 401, Detail: a.Detail}, a)
-			require.Less(t, len(a.RequestID)+len(a.Detail), 1<<10)
-		}}, raw)
+		gw, answer, broken = speakTo(t, Config{Tokens: bearers{},
+			Audit: func(a Action) { t.Errorf("done by nobody: %+v", a) }, Refused: func(a Action) {
+				require.Equal(t, Action{
+					At: a.At, RequestID: a.RequestID, Remote: "127.0.0.1:2", Method: a.Method, Route: a.Route,
+					Outcome: "unauthenticated", Status: 401, Detail: a.Detail,
+				}, a)
+				require.Less(t, len(a.RequestID)+len(a.Detail), 1<<10)
+			}}, raw)
 		require.Empty(t, broken)
 		require.Empty(t, gw.puts)
 		readAnswers(t, answer)
@@ -202,7 +219,8 @@ func knownStatus(status int) bool {
 		}
 	}
 	switch status {
-	case fasthttp.StatusOK, fasthttp.StatusCreated, fasthttp.StatusAccepted, fasthttp.StatusNoContent, fasthttp.StatusPartialContent, fasthttp.StatusNotModified:
+	case fasthttp.StatusOK, fasthttp.StatusCreated, fasthttp.StatusAccepted, fasthttp.StatusNoContent,
+		fasthttp.StatusPartialContent, fasthttp.StatusNotModified:
 		return true
 	}
 	return false
@@ -210,7 +228,11 @@ func knownStatus(status int) bool {
 
 func TestSpeak_TheConnectionOfTheFuzzTargetIsARealOne(t *testing.T) {
 	body := "hello"
-	gw, answer, broken := speak(t, []byte(fmt.Sprintf("PUT %sa HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%sGET %sa HTTP/1.1\r\nHost: h\r\n\r\n", filesPrefix, len(body), body, filesPrefix)))
+	gw, answer, broken := speak(t,
+		[]byte(
+			fmt.Sprintf(
+				"PUT %sa HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%sGET %sa HTTP/1.1\r\nHost: h\r\n\r\n",
+				filesPrefix, len(body), body, filesPrefix)))
 	require.Empty(t, broken)
 	require.Len(t, gw.puts, 1)
 	require.Contains(t, string(answer), "HTTP/1.1 201 Created\r\n")

@@ -53,7 +53,8 @@ func (g *wary) Put(ctx context.Context, req *model.PutRequest) (*messages.PutRep
 }
 
 func attributesOf(req *model.PutRequest) error {
-	if len(req.Meta) > model.MaxMetaEntries || len(req.ContentType) > model.MaxContentTypeBytes || len(req.IdempotencyKey) > model.MaxIdempotencyKeyBytes {
+	if len(req.Meta) > model.MaxMetaEntries || len(req.ContentType) > model.MaxContentTypeBytes ||
+		len(req.IdempotencyKey) > model.MaxIdempotencyKeyBytes {
 		return fmt.Errorf("beyond a limit: %+v", req)
 	}
 	for k, v := range req.Meta {
@@ -64,7 +65,9 @@ func attributesOf(req *model.PutRequest) error {
 	return nil
 }
 
-func (g *wary) PutBatch(ctx context.Context, req *model.BatchRequest, answer func(int, string, *messages.PutReply, error)) error {
+func (g *wary) PutBatch(
+	ctx context.Context, req *model.BatchRequest, answer func(int, string, *messages.PutReply, error),
+) error {
 	g.check("batch", g.own(req.Tenant))
 	return g.fakeGateway.PutBatch(ctx, req, answer)
 }
@@ -74,7 +77,9 @@ func (g *wary) Stat(ctx context.Context, tenant, path string, withVolumes bool) 
 	return g.fakeGateway.Stat(ctx, tenant, path, withVolumes)
 }
 
-func (g *wary) Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error) {
+func (g *wary) Delete(
+	ctx context.Context, tenant, path string, cond *messages.Conditions,
+) (*messages.CommandResult, error) {
 	g.check("delete", g.own(tenant), model.CheckStoredPath(path))
 	return g.fakeGateway.Delete(ctx, tenant, path, cond)
 }
@@ -99,7 +104,8 @@ func (g *wary) Copy(ctx context.Context, tenant, from, to string, overwrite bool
 
 func (g *wary) Retier(ctx context.Context, req *model.RetierRequest) (*model.RetierResult, error) {
 	g.check("retier", g.own(req.Tenant), model.CheckPrefix(req.Prefix))
-	if (req.Path == "") == (req.Prefix == "") || !req.Tier.Valid() || !strings.HasPrefix(req.After, req.Prefix) && req.After != "" {
+	if (req.Path == "") == (req.Prefix == "") || !req.Tier.Valid() ||
+		!strings.HasPrefix(req.After, req.Prefix) && req.After != "" {
 		g.check("retier", fmt.Errorf("%+v", req))
 	}
 	return g.fakeGateway.Retier(ctx, req)
@@ -129,8 +135,10 @@ func (g *wary) Ask(ctx context.Context, request messages.Headed) (messages.Answe
 
 // fuzzHeaders are what a fuzzed request may say; it says one of them.
 var fuzzHeaders = []string{
-	"X-Tenant-ID", "X-Storage-Tier", "X-Checksum-Crc32c", "Idempotency-Key", "X-Request-Id", "If-Match", "If-None-Match", "If-Range", "If-Modified-Since",
-	"If-Unmodified-Since", "Range", "X-Meta-a", "Content-Type", "Content-Encoding", "Content-Range", "Expect", "Accept", "Origin",
+	"X-Tenant-ID", "X-Storage-Tier", "X-Checksum-Crc32c", "Idempotency-Key", "X-Request-Id", "If-Match",
+	"If-None-Match", "If-Range", "If-Modified-Since",
+	"If-Unmodified-Since", "Range", "X-Meta-a", "Content-Type", "Content-Encoding", "Content-Range", "Expect",
+	"Accept", "Origin",
 }
 
 // FuzzRequest sends well-framed requests to every route, as every role: each has one
@@ -139,8 +147,10 @@ func FuzzRequest(f *testing.F) {
 	routes := New(Config{}, newFake()).routes
 	secrets := []string{"", "nobody", "acme-ro", "acme-rw", "acme-admin", "all-ro", "all-rw", "all-admin"}
 	bodies := []string{
-		"", `{"from":"/a","to":"/b","overwrite":true}`, `{"path":"/a","tier":2}`, `{"prefix":"/a","after":"/a/b","tier":3}`, `{"tenant":"acme","limit_bytes":null}`,
-		`{"worker_id":"n-1"}`, `{"bandwidth_limit_bytes_per_second":5,"dry_run":true}`, `{"copies":2}`, `{"disk":{"warn_used_share":0.5}}`, "TIERCEL LICENCE",
+		"", `{"from":"/a","to":"/b","overwrite":true}`, `{"path":"/a","tier":2}`,
+		`{"prefix":"/a","after":"/a/b","tier":3}`, `{"tenant":"acme","limit_bytes":null}`,
+		`{"worker_id":"n-1"}`, `{"bandwidth_limit_bytes_per_second":5,"dry_run":true}`, `{"copies":2}`,
+		`{"disk":{"warn_used_share":0.5}}`, "TIERCEL LICENCE",
 		`{"paths":["/a"]}`, `{"path":"/a","data_base64":"eA=="}`,
 	}
 	for i := range routes {
@@ -151,7 +161,8 @@ func FuzzRequest(f *testing.F) {
 	}
 	f.Add(uint8(0), uint8(7), "%61", "prefix=/a&delimiter=/&limit=5&cursor=", uint8(10), "bytes=0-1,-1", []byte{})
 	f.Fuzz(func(t *testing.T, route, caller uint8, tail, query string, header uint8, value string, body []byte) {
-		if strings.ContainsAny(tail+query, " \t\r\n") || strings.ContainsAny(value, "\r\n") || len(tail)+len(query)+len(value)+len(body) > 16<<10 {
+		if strings.ContainsAny(tail+query, " \t\r\n") || strings.ContainsAny(value, "\r\n") ||
+			len(tail)+len(query)+len(value)+len(body) > 16<<10 {
 			return // FuzzConnection's
 		}
 		rt, secret := routes[int(route)%len(routes)], secrets[int(caller)%len(secrets)]
@@ -160,7 +171,8 @@ func FuzzRequest(f *testing.F) {
 			target += "?" + query
 		}
 		var raw bytes.Buffer
-		fmt.Fprintf(&raw, "%s %s HTTP/1.1\r\nHost: h\r\nConnection: close\r\n%s: %s\r\nContent-Length: %d\r\n", rt.method, target, fuzzHeaders[int(header)%len(fuzzHeaders)], value, len(body))
+		fmt.Fprintf(&raw, "%s %s HTTP/1.1\r\nHost: h\r\nConnection: close\r\n%s: %s\r\nContent-Length: %d\r\n",
+			rt.method, target, fuzzHeaders[int(header)%len(fuzzHeaders)], value, len(body))
 		if secret != "" {
 			fmt.Fprintf(&raw, "Authorization: Bearer %s\r\n", secret)
 		}

@@ -13,7 +13,8 @@ import (
 // that the catalog has.
 func FuzzTier(f *testing.F) {
 	for _, s := range []string{
-		`{"copies":2,"min_copies":1,"disk_preference":"hdd"}`, `{"prefixes":["/a/","/b"],"suffixes":[".x"]}`, `{"copies":null}`, `{"copies":17}`,
+		`{"copies":2,"min_copies":1,"disk_preference":"hdd"}`, `{"prefixes":["/a/","/b"],"suffixes":[".x"]}`,
+		`{"copies":null}`, `{"copies":17}`,
 		`{"copies":1e3}`, `{"copeis":1}`, `{"prefixes":[{}]}`, `[]`, `{"prefixes":["/models/"]}`,
 	} {
 		f.Add([]byte(s), uint8(3))
@@ -43,7 +44,9 @@ func FuzzConfigVersion(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		version, whichever, err := readConfigVersion(raw)
 		if err != nil {
-			require.Contains(t, []model.Code{model.CodeInvalidArgument, model.CodePreconditionFailed}, model.CodeOf(err))
+			require.Contains(t, []model.Code{
+				model.CodeInvalidArgument, model.CodePreconditionFailed,
+			}, model.CodeOf(err))
 			return
 		}
 		require.False(t, whichever && version != 0)
@@ -58,11 +61,18 @@ func FuzzStatusRows(f *testing.F) {
 	f.Fuzz(func(t *testing.T, node, disk string, size uint64, n uint32, open bool) {
 		w := inMemory(t, Config{})
 		w.gw.status = func() (*messages.ClusterStatusReply, error) {
-			v := &messages.VolumeRow{Id: size, Tier: n, CommittedEnd: size, SealedEnd: size, State: messages.VolumeState(n), Members: []*messages.VolumeMember{{Node: node, Verified: open}}}
+			v := &messages.VolumeRow{
+				Id: size, Tier: n, CommittedEnd: size, SealedEnd: size, State: messages.VolumeState(n),
+				Members: []*messages.VolumeMember{{Node: node, Verified: open}},
+			}
 			return &messages.ClusterStatusReply{
-				Cluster: &messages.ClusterRow{Generation: size, Term: size, Master: node, MasterSinceUnixMs: int64(size)}, WorkerNodes: []string{node},
-				Workers: []*messages.WorkerRow{{DiskType: disk, State: messages.WorkerState(n)}}, Volumes: []*messages.VolumeRow{v, {}},
-				Capacity: []*messages.CapacityReport{{TotalBytes: size, UsedBytes: size, FreeBytes: size, DiskType: disk}}, Totals: []*messages.TenantRow{{UsedBytes: int64(size), Files: int64(size)}},
+				Cluster: &messages.ClusterRow{
+					Generation: size, Term: size, Master: node, MasterSinceUnixMs: int64(size),
+				}, WorkerNodes: []string{node},
+				Workers: []*messages.WorkerRow{{DiskType: disk, State: messages.WorkerState(n)}},
+				Volumes: []*messages.VolumeRow{v, {}},
+				Capacity: []*messages.CapacityReport{{TotalBytes: size, UsedBytes: size, FreeBytes: size,
+					DiskType: disk}}, Totals: []*messages.TenantRow{{UsedBytes: int64(size), Files: int64(size)}},
 			}, nil
 		}
 		r := w.do("GET", "http://tiercel"+basePath+"/cluster/status", nil)

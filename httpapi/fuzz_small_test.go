@@ -15,8 +15,10 @@ import (
 // limit exactly what the JSON says, so none is taken away by mistake.
 func FuzzQuota(f *testing.F) {
 	for _, s := range []string{
-		`{"tenant":"acme","limit_bytes":5}`, `{"tenant":"acme","limit_bytes":null}`, `{"tenant":"acme"}`, `{"limit_bytes":-1}`, `{"tenant":7,"limit_bytes":1.5}`,
-		`{"tenant":"_tiercel","limit_bytes":9223372036854775808}`, `{"tenant":"a","limit_bytes":"5"}`, `{"tenant":"a","limit_bytes":1e3}`, `{"tenant":"a","limit_bytes":-0}`,
+		`{"tenant":"acme","limit_bytes":5}`, `{"tenant":"acme","limit_bytes":null}`, `{"tenant":"acme"}`,
+		`{"limit_bytes":-1}`, `{"tenant":7,"limit_bytes":1.5}`,
+		`{"tenant":"_tiercel","limit_bytes":9223372036854775808}`, `{"tenant":"a","limit_bytes":"5"}`,
+		`{"tenant":"a","limit_bytes":1e3}`, `{"tenant":"a","limit_bytes":-0}`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -46,7 +48,10 @@ func FuzzQuota(f *testing.F) {
 
 // FuzzExplainQuery reads any query and tenant of an explanation.
 func FuzzExplainQuery(f *testing.F) {
-	for _, s := range []string{"path=/a", "tier=2&size=5", "path=/models/x&size=5497558138880&from=n-1", "path=%2f..&tier=0", "tier=", "size=-1&tier=1", "path=/%00"} {
+	for _, s := range []string{
+		"path=/a", "tier=2&size=5", "path=/models/x&size=5497558138880&from=n-1", "path=%2f..&tier=0", "tier=",
+		"size=-1&tier=1", "path=/%00",
+	} {
 		f.Add([]byte(s), "acme")
 	}
 	f.Fuzz(func(t *testing.T, query []byte, tenant string) {
@@ -71,7 +76,10 @@ func FuzzExplainQuery(f *testing.F) {
 
 // FuzzListQuery reads any query of a listing.
 func FuzzListQuery(f *testing.F) {
-	for _, s := range []string{"prefix=/a&delimiter=/&limit=1000", "limit=0", "prefix=a", "cursor=" + encodeCursor("default", "/a", "", "/a/b") + "&prefix=/a", "delimiter=%00"} {
+	for _, s := range []string{
+		"prefix=/a&delimiter=/&limit=1000", "limit=0", "prefix=a",
+		"cursor=" + encodeCursor("default", "/a", "", "/a/b") + "&prefix=/a", "delimiter=%00",
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, query []byte) {
@@ -91,20 +99,27 @@ func FuzzListQuery(f *testing.F) {
 func FuzzConditions(f *testing.F) {
 	f.Add(`"7-0000002a"`, ``, ``, ``, ``, true)
 	f.Add(``, `*`, `Wed, 04 Mar 2026 05:06:07 GMT`, ``, `"7-0000002a"`, true)
-	f.Add(`W/"7-0000002a", "x"`, `"7-0000002a"`, ``, `Wednesday, 04-Mar-26 05:06:07 GMT`, `Wed Mar  4 05:06:07 2026`, false)
+	f.Add(`W/"7-0000002a", "x"`, `"7-0000002a"`, ``,
+		`Wednesday, 04-Mar-26 05:06:07 GMT`, `Wed Mar  4 05:06:07 2026`, false)
 	f.Add(`*`, `*`, `yesterday`, `0`, `W/`, false)
 	f.Fuzz(func(t *testing.T, match, noneMatch, modified, unmodified, ifRange string, mayCreate bool) {
 		var h headers
-		for to, text := range map[*[]byte]string{&h.ifMatch: match, &h.ifNoneMatch: noneMatch, &h.ifModifiedSince: modified, &h.ifUnmodifiedSince: unmodified, &h.ifRange: ifRange} {
+		for to, text := range map[*[]byte]string{
+			&h.ifMatch: match, &h.ifNoneMatch: noneMatch, &h.ifModifiedSince: modified,
+			&h.ifUnmodifiedSince: unmodified, &h.ifRange: ifRange,
+		} {
 			if text != "" {
 				*to = []byte(text)
 			}
 		}
-		row := &messages.FileRow{Version: 7, Crc32C: 42, ModifiedUnixMs: time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC).UnixMilli()}
+		row := &messages.FileRow{
+			Version: 7, Crc32C: 42, ModifiedUnixMs: time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC).UnixMilli(),
+		}
 		if c, err := parseReadConditions(&h); !refused(t, err) {
 			_ = c.rangeHolds(row)
 			require.False(t, match == "" && unmodified == "" && c.judge(row) == failed, "failed by nothing")
-			require.False(t, noneMatch == "" && modified == "" && c.judge(row) == notModified, "not modified since nothing")
+			require.False(t, noneMatch == "" && modified == "" && c.judge(row) == notModified,
+				"not modified since nothing")
 		}
 		w, err := readWriteConditions(&h, mayCreate)
 		if refused(t, err) {
@@ -119,7 +134,9 @@ func FuzzConditions(f *testing.F) {
 
 // FuzzAttributes reads any value as each of the headers that say what a file is.
 func FuzzAttributes(f *testing.F) {
-	for _, s := range []string{"acme", "default", "_tiercel", "1", "4", "text/plain; charset=utf-8", "key-1", "", " ", "\x7f", "\xff", "ä"} {
+	for _, s := range []string{
+		"acme", "default", "_tiercel", "1", "4", "text/plain; charset=utf-8", "key-1", "", " ", "\x7f", "\xff", "ä",
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {

@@ -62,7 +62,9 @@ func FuzzRange(f *testing.F) {
 		}
 		spans, err := parseRange(raw, size)
 		if err != nil {
-			require.Contains(t, []model.Code{model.CodeInvalidArgument, model.CodeRangeNotSatisfiable}, model.CodeOf(err))
+			require.Contains(t, []model.Code{
+				model.CodeInvalidArgument, model.CodeRangeNotSatisfiable,
+			}, model.CodeOf(err))
 			return
 		}
 		var total int64
@@ -124,7 +126,8 @@ func FuzzChecksum(f *testing.F) {
 func FuzzCursor(f *testing.F) {
 	f.Add(encodeCursor("t", "/p", "/", "/p/a"), "/p/a")
 	f.Add("AAAA", "/")
-	f.Add(encodeCursor("t", "/p", "/", "/p/a")[:6]+"\r"+encodeCursor("t", "/p", "/", "/p/a")[6:], "/") // found by fuzzing: it was taken
+	// found by fuzzing: it was taken
+	f.Add(encodeCursor("t", "/p", "/", "/p/a")[:6]+"\r"+encodeCursor("t", "/p", "/", "/p/a")[6:], "/")
 	f.Fuzz(func(t *testing.T, cursor, place string) {
 		if got, err := decodeCursor(cursor, "t", "/p", "/"); !refused(t, err) {
 			require.Equal(t, cursor, encodeCursor("t", "/p", "/", got))
@@ -138,7 +141,9 @@ func FuzzCursor(f *testing.F) {
 }
 
 func FuzzJSONObject(f *testing.F) {
-	for _, s := range []string{`{"from":"/a","to":"/b"}`, `{"from":"\ud83d\ude00"}`, `{"from":"\\ud800"}`, `{`, `{"from":1e9}`, `{"to":1e922}`} {
+	for _, s := range []string{
+		`{"from":"/a","to":"/b"}`, `{"from":"\ud83d\ude00"}`, `{"from":"\\ud800"}`, `{`, `{"from":1e9}`, `{"to":1e922}`,
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -172,7 +177,10 @@ func FuzzJSONString(f *testing.F) {
 }
 
 func FuzzHeaders(f *testing.F) {
-	for _, s := range []string{"Host: h\r\n\r\n", "A: b\r\n c\r\n\r\n", "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n", "X-Meta-: \r\n", "\r\n", "A:b"} {
+	for _, s := range []string{
+		"Host: h\r\n\r\n", "A: b\r\n c\r\n\r\n", "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",
+		"X-Meta-: \r\n", "\r\n", "A:b",
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
@@ -205,7 +213,10 @@ func FuzzQuery(f *testing.F) {
 }
 
 func TestETag_OfAnotherFormIsNotOurs(t *testing.T) {
-	for _, s := range []string{"01-00000000", "1-0000000", "1-000000000", "A-00000000", "1-0000000A", "-00000000", "1_00000000", "10000000000000000-00000000", "", "1-00000000 "} {
+	for _, s := range []string{
+		"01-00000000", "1-0000000", "1-000000000", "A-00000000", "1-0000000A", "-00000000", "1_00000000",
+		"10000000000000000-00000000", "", "1-00000000 ",
+	} {
 		_, _, ours := parseOurTag([]byte(s))
 		assert.False(t, ours, s)
 	}

@@ -17,7 +17,10 @@ type Gateway interface {
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	// PutBatch stores many files and calls answer for each, in their order. A refused file does not fail the others. An
 	// error means that the batch has ended early; files that were answered are stored all the same.
-	PutBatch(ctx context.Context, req *model.BatchRequest, answer func(index int, path string, reply *messages.PutReply, err error)) error
+	PutBatch(
+		ctx context.Context, req *model.BatchRequest,
+		answer func(index int, path string, reply *messages.PutReply, err error),
+	) error
 	// Stat returns a file's row as a quorum sees it, not_found when there is none.
 	// withVolumes adds the rows of the volumes that hold it, for the receipt.
 	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)

@@ -58,7 +58,8 @@ func (c *call) sendFile(tenant, path string) error {
 			return err
 		}
 	}
-	return model.Errorf(model.CodeUnavailable, "get", "the file was replaced %d times while it was read; try again", maxResolves)
+	return model.Errorf(model.CodeUnavailable, "get",
+		"the file was replaced %d times while it was read; try again", maxResolves)
 }
 
 // statFile asks for a row and unwraps the answer.
@@ -81,8 +82,8 @@ func (c *call) getReceipt(ctx context.Context, tenant, path string, version uint
 	if err != nil {
 		return err
 	}
-	r := receipt{path: path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor, wanted: stat.CopiesWanted,
-		epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm}}
+	r := receipt{path: path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
+		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm}}
 	c.scratch = r.append(c.scratch[:0])
 	c.answerJSON(fasthttp.StatusOK)
 	c.sayConsistency(stat.Unchecked)

@@ -77,7 +77,8 @@ func cutField(line []byte) (name, value []byte, err error) {
 	name, value = line[:colon], trimOWS(line[colon+1:])
 	for _, c := range name {
 		if !isTokenByte[c] {
-			return nil, nil, badHeader("the header name %q has a character that is not allowed (0x%02X)", clip(string(name)), c)
+			return nil, nil, badHeader("the header name %q has a character that is not allowed (0x%02X)",
+				clip(string(name)), c)
 		}
 	}
 	for _, c := range value {
@@ -176,7 +177,8 @@ func (h *headers) checkFraming() error {
 			return badHeader("Content-Length and Transfer-Encoding are both given; send one")
 		}
 		if !equalFold(h.transferEncoding, "chunked") {
-			return badHeader("the Transfer-Encoding %q is not supported; send \"chunked\" or a Content-Length", clip(string(h.transferEncoding)))
+			return badHeader("the Transfer-Encoding %q is not supported; send \"chunked\" or a Content-Length",
+				clip(string(h.transferEncoding)))
 		}
 	}
 	for _, c := range h.contentLength {

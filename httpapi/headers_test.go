@@ -24,7 +24,8 @@ func TestHeaders_WhatTwoReadersCouldUnderstandDifferentlyIsRefusedAndTheConnecti
 		{"a length beyond 64 bits", line + "Host: h\r\nContent-Length: 99999999999999999999\r\n\r\n"},
 		{"a length and chunks", line + "Host: h\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"},
 		{"chunks and a length", line + "Host: h\r\nTransfer-Encoding: chunked\r\nContent-Length: 1\r\n\r\n0\r\n\r\n"},
-		{"two encodings", line + "Host: h\r\nTransfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"},
+		{"two encodings",
+			line + "Host: h\r\nTransfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"},
 		{"an encoding we do not know", line + "Host: h\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n"},
 		{"identity", line + "Host: h\r\nTransfer-Encoding: identity\r\n\r\n"},
 		{"identity and a length", line + "Host: h\r\nTransfer-Encoding: identity\r\nContent-Length: 1\r\n\r\na"},
@@ -57,7 +58,8 @@ func TestHeaders_WhatTwoReadersCouldUnderstandDifferentlyIsRefusedAndTheConnecti
 			r, closed := w.exchange(c.request, true)
 			e := wantError(t, r, 400, "invalid_argument")
 			assert.True(t, closed, "the connection is still open")
-			assert.Equal(t, strings.Contains(c.name, "fold"), strings.Contains(e.Error.Message, "folded"), e.Error.Message)
+			assert.Equal(t, strings.Contains(c.name, "fold"), strings.Contains(e.Error.Message, "folded"),
+				e.Error.Message)
 			assert.Empty(t, w.gw.puts)
 		})
 	}
@@ -102,7 +104,9 @@ func TestHeaders_BadAttributesAreRefusedBeforeTheGateway(t *testing.T) {
 		{"content with signatures in it", []string{"Content-Encoding: gzip, aws-chunked"}},
 		{"an encoding that is none", []string{"Content-Encoding: g zip"}},
 		{"a form", []string{"Content-Type: multipart/form-data; boundary=x"}},
-		{"kept headers that are too long", []string{"Content-Disposition: " + strings.Repeat("a", 5000), "Cache-Control: " + strings.Repeat("a", 5000)}},
+		{"kept headers that are too long", []string{
+			"Content-Disposition: " + strings.Repeat("a", 5000), "Cache-Control: " + strings.Repeat("a", 5000),
+		}},
 		{"a kept header that is no text", []string{"Content-Disposition: \xff"}},
 		{"an expiry twice", []string{"Expires: 0", "Expires: 1"}},
 	} {
@@ -112,7 +116,8 @@ func TestHeaders_BadAttributesAreRefusedBeforeTheGateway(t *testing.T) {
 		})
 	}
 	w.put("/a", []byte("hello"), "X-Checksum-Crc32c: mnG7TA==", "Content-Encoding: identity")
-	wantError(t, w.do("PUT", fileURL+"/a", strings.NewReader("hellp"), "X-Checksum-Crc32c: mnG7TA=="), 400, "invalid_argument")
+	wantError(t, w.do("PUT", fileURL+"/a", strings.NewReader("hellp"), "X-Checksum-Crc32c: mnG7TA=="), 400,
+		"invalid_argument")
 }
 
 func TestHeaders_BeyondTheirSizeAreTooLarge(t *testing.T) {

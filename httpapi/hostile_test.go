@@ -77,15 +77,20 @@ func TestHostile_ABodyNeverBecomesARequest(t *testing.T) {
 			{"chunks", "Transfer-Encoding: chunked\r\n", fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(smuggled), smuggled)},
 			{"trailer", "Transfer-Encoding: chunked\r\n", "1\r\na\r\n0\r\nX-A: GET /smuggled HTTP/1.1\r\n\r\n"},
 			{"expected", fmt.Sprintf("Expect: 100-continue\r\nContent-Length: %d\r\n", len(smuggled)), smuggled},
-			{"to be upgraded", fmt.Sprintf("Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAARAAAAAAAIAAAAA\r\nContent-Length: %d\r\n", len(smuggled)), smuggled},
+			{"to be upgraded", fmt.Sprintf("Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: "+
+				"AAMAAABkAARAAAAAAAIAAAAA\r\nContent-Length: %d\r\n", len(smuggled)), smuggled},
 		} {
 			t.Run(rt.method+" "+path+" "+framing.name, func(t *testing.T) {
 				for _, from := range []struct {
 					w     *world
 					token string
-				}{{open, ""}, {closed, ""}, {closed, "Authorization: Bearer all-admin\r\n"}, {closed, "Authorization: Bearer acme-ro\r\n"}} {
+				}{
+					{open, ""}, {closed, ""}, {closed, "Authorization: Bearer all-admin\r\n"},
+					{closed, "Authorization: Bearer acme-ro\r\n"},
+				} {
 					from.w.t = t
-					request := rt.method + " " + path + " HTTP/1.1\r\nHost: h\r\n" + from.token + framing.head + "\r\n" + framing.body
+					request := rt.method + " " + path + " HTTP/1.1\r\nHost: h\r\n" + from.token + framing.head +
+						"\r\n" + framing.body
 					neverARequest(t, from.w.answers(request+end, rt.method, "GET"))
 				}
 			})
@@ -124,7 +129,8 @@ func TestHostile_FramingThatAnotherHopWouldReadOtherwiseStoresNothing(t *testing
 		{"chunked and identity", put + "Transfer-Encoding: chunked, identity\r\n\r\n0\r\n\r\n" + smuggled},
 		{"chunked with a parameter", put + "Transfer-Encoding: chunked;q=1\r\n\r\n0\r\n\r\n" + smuggled},
 		{"an empty encoding", put + "Transfer-Encoding:\r\n\r\n" + smuggled},
-		{"a length of many digits", put + "Content-Length: 000000000000000000000000000000000000000000000000001x\r\n\r\na"},
+		{"a length of many digits",
+			put + "Content-Length: 000000000000000000000000000000000000000000000000001x\r\n\r\na"},
 		{"a length with a space within", put + "Content-Length: 1 2\r\n\r\nab"},
 		{"a length with a sign", put + "Content-Length: +3\r\n\r\nabc"},
 		{"a length in full-width digits", put + "Content-Length: \xef\xbc\x93\r\n\r\nabc"},
@@ -147,7 +153,8 @@ func TestHostile_FramingThatAnotherHopWouldReadOtherwiseStoresNothing(t *testing
 		{"a trailer with an encoding", chunked + "3\r\nabc\r\n0\r\nTransfer-Encoding: chunked\r\n\r\n" + smuggled},
 		{"a flood of trailers", chunked + "3\r\nabc\r\n0\r\n" + strings.Repeat("X-A: b\r\n", 100_000) + "\r\n"},
 		{"a chunk extension without end", chunked + "3;" + strings.Repeat("a", 4<<20) + "\r\nabc\r\n0\r\n\r\n"},
-		{"chunks in HTTP/1.0", strings.Replace(chunked, "HTTP/1.1", "HTTP/1.0", 1) + "3\r\nabc\r\n0\r\n\r\n" + smuggled},
+		{"chunks in HTTP/1.0",
+			strings.Replace(chunked, "HTTP/1.1", "HTTP/1.0", 1) + "3\r\nabc\r\n0\r\n\r\n" + smuggled},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, w := range []*world{open, closed} {
@@ -200,7 +207,8 @@ func TestHostile_WhatIsNoRequestIsRefusedAndTheConnectionClosed(t *testing.T) {
 		{"a query without end", "GET /healthz?" + strings.Repeat("a=b&", 16<<10) + host, false},
 		{"a header without end", "GET /healthz HTTP/1.1\r\nHost: h\r\nX-A: " + strings.Repeat("a", 64<<10), false},
 		{"a name without end", "GET /healthz HTTP/1.1\r\nHost: h\r\n" + strings.Repeat("a", 64<<10), false},
-		{"a flood of headers", "GET /healthz HTTP/1.1\r\nHost: h\r\n" + strings.Repeat("A: b\r\n", 100_000) + "\r\n", false},
+		{"a flood of headers",
+			"GET /healthz HTTP/1.1\r\nHost: h\r\n" + strings.Repeat("A: b\r\n", 100_000) + "\r\n", false},
 		{"a flood of empty lines", strings.Repeat("\r\n", 1<<20), true},
 		{"a flood of NULs", strings.Repeat("\x00", 1<<20), false},
 		{"half a request line", "GET /hea", true},
@@ -250,7 +258,8 @@ func TestHostile_GarbageBehindARequestEndsTheConnectionAfterItsAnswer(t *testing
 	closed, _ := overTLS(t, Config{Tokens: testBearers})
 	const good = "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
 	for name, garbage := range map[string]string{
-		"bytes": "\xff\xfe\xfd\xfc\r\n\r\n", "a body without a length": "hello, world\r\n\r\n", "half a request": "GET /heal", "a TLS greeting": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\r\n\r\n",
+		"bytes": "\xff\xfe\xfd\xfc\r\n\r\n", "a body without a length": "hello, world\r\n\r\n",
+		"half a request": "GET /heal", "a TLS greeting": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, w := range []*world{open, closed} {
@@ -296,7 +305,8 @@ func TestHostile_ExpectIsNoWayAroundTheChecks(t *testing.T) {
 		{"twice", put + "Expect: 100-continue\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\nabc"},
 		{"a list", put + "Expect: 100-continue, 100-continue\r\nContent-Length: 3\r\n\r\nabc"},
 		{"something else", put + "Expect: 200-ok\r\nContent-Length: 3\r\n\r\nabc"},
-		{"a length and chunks", put + "Expect: 100-continue\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"},
+		{"a length and chunks",
+			put + "Expect: 100-continue\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"},
 		{"a body that never comes", put + "Expect: 100-continue\r\nContent-Length: 3\r\n\r\n"},
 		{"a body that is cut", put + "Expect: 100-continue\r\nContent-Length: 3\r\n\r\nab"},
 	} {
@@ -334,7 +344,10 @@ func TestHostile_ABodyInTheSmallestChunksIsNotTakenForFraming(t *testing.T) {
 
 func TestHostile_ALargePieceAtOnceIsNotTakenForFraming(t *testing.T) {
 	limits := Config{}.withDefaults()
-	own := &conn{Conn: &recorded{in: bytes.NewReader(pattern(64 << 20))}, owner: newListener(nil, &limits, newMetrics(prometheus.NewRegistry()), nil)}
+	own := &conn{
+		Conn:  &recorded{in: bytes.NewReader(pattern(64 << 20))},
+		owner: newListener(nil, &limits, newMetrics(prometheus.NewRegistry()), nil),
+	}
 	own.beginBody()
 	b := &body{from: own, conn: own, size: 64 << 20}
 	buf := make([]byte, 8<<20)

@@ -17,18 +17,26 @@ import (
 func newJob(j *messages.JobInfo) api.Job {
 	row := j.GetRow()
 	a := api.Job{
-		JobID: strconv.FormatUint(row.GetId(), 10), Kind: strings.ToLower(row.GetKind().String()), State: strings.ToLower(row.GetState().String()),
-		Subject: row.GetSubject(), Tier: int(row.GetTier()), Cause: row.GetCause(), EtaSeconds: known(j.EtaSeconds), BytesPerSecond: j.BytesPerSecond,
-		Progress: api.Progress{DoneBytes: int64(row.GetDoneBytes()), TotalBytes: int64(row.GetTotalBytes()), DoneItems: int64(row.GetDoneItems()), TotalItems: int64(row.GetTotalItems())},
+		JobID: strconv.FormatUint(row.GetId(), 10), Kind: strings.ToLower(row.GetKind().String()),
+		State:   strings.ToLower(row.GetState().String()),
+		Subject: row.GetSubject(), Tier: int(row.GetTier()), Cause: row.GetCause(), EtaSeconds: known(j.EtaSeconds),
+		BytesPerSecond: j.BytesPerSecond,
+		Progress: api.Progress{
+			DoneBytes: int64(row.GetDoneBytes()), TotalBytes: int64(row.GetTotalBytes()),
+			DoneItems: int64(row.GetDoneItems()), TotalItems: int64(row.GetTotalItems()),
+		},
 		Blockers: append([]string{}, row.GetBlockers()...), Quarantined: []api.Quarantine{}, Moves: newMoves(j.Moves),
-		CreatedAt: moment(row.GetCreatedUnixMs()), ChangedAt: moment(row.GetChangedUnixMs()), EndedAt: moment(row.GetEndedUnixMs()),
+		CreatedAt: moment(row.GetCreatedUnixMs()), ChangedAt: moment(row.GetChangedUnixMs()),
+		EndedAt: moment(row.GetEndedUnixMs()),
 	}
 	a.Progress.Percent = percent(row)
 	if row.GetBytesPerSecond() > 0 {
 		a.Limit = new(int64(row.BytesPerSecond))
 	}
 	for _, q := range row.GetQuarantined() {
-		a.Quarantined = append(a.Quarantined, api.Quarantine{VolumeID: q.Volume, Reason: q.Reason, Since: moment(q.SinceUnixMs)})
+		a.Quarantined = append(a.Quarantined, api.Quarantine{
+			VolumeID: q.Volume, Reason: q.Reason, Since: moment(q.SinceUnixMs),
+		})
 	}
 	return a
 }
@@ -76,7 +84,9 @@ func moment(unixMs int64) *api.Timestamp {
 func newJobs(jobs []*messages.JobInfo, wanted func(*messages.JobRow) bool) []api.Job {
 	out := []api.Job{}
 	jobs = slices.Clone(jobs)
-	slices.SortFunc(jobs, func(a, b *messages.JobInfo) int { return cmp.Compare(b.GetRow().GetId(), a.GetRow().GetId()) })
+	slices.SortFunc(jobs, func(a, b *messages.JobInfo) int {
+		return cmp.Compare(b.GetRow().GetId(), a.GetRow().GetId())
+	})
 	for _, j := range jobs {
 		if wanted(j.GetRow()) {
 			out = append(out, newJob(j))
@@ -189,7 +199,9 @@ func (c *call) answerStarted(status int, dryRun bool, reply *messages.StartJobRe
 		return c.answerValueAs(status, a)
 	}
 	return c.answerValueAs(fasthttp.StatusOK, api.Plan{
-		DryRun: dryRun, Plan: newMoves(reply.Plan), PlanBytes: int64(reply.PlanBytes), PlanItems: int64(reply.PlanItems),
-		EstimateSeconds: known(reply.EstimateSeconds), Blockers: append([]string{}, reply.Blockers...), Warnings: append([]string{}, reply.Warnings...),
+		DryRun: dryRun, Plan: newMoves(reply.Plan), PlanBytes: int64(reply.PlanBytes),
+		PlanItems:       int64(reply.PlanItems),
+		EstimateSeconds: known(reply.EstimateSeconds), Blockers: append([]string{}, reply.Blockers...),
+		Warnings: append([]string{}, reply.Warnings...),
 	})
 }

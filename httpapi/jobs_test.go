@@ -81,7 +81,8 @@ func TestJobs_TakeTheirOrders(t *testing.T) {
 }
 
 func TestOperations_StartJobsOrSayWhatTheyWouldDo(t *testing.T) {
-	const plan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller"}],"plan_bytes":200,"plan_items":1,"estimate_seconds":2,"blockers":["n-3 is away"],"warnings":["two stay"]}`
+	const plan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller"}],` +
+		`"plan_bytes":200,"plan_items":1,"estimate_seconds":2,"blockers":["n-3 is away"],"warnings":["two stay"]}`
 	for _, c := range []struct {
 		method, path, body string
 		status             int
@@ -90,7 +91,8 @@ func TestOperations_StartJobsOrSayWhatTheyWouldDo(t *testing.T) {
 	}{
 		{"POST", "/rebalance", "", 202, 0, `"job_id":"11","kind":"rebalance"`},
 		{"POST", "/rebalance", "{}", 202, 0, `"job_id":"11","kind":"rebalance"`},
-		{"POST", "/rebalance", `{"bandwidth_limit_bytes_per_second":1000,"dry_run":false}`, 202, 1000, `"kind":"rebalance"`},
+		{"POST", "/rebalance", `{"bandwidth_limit_bytes_per_second":1000,"dry_run":false}`, 202, 1000,
+			`"kind":"rebalance"`},
 		{"POST", "/rebalance", `{"dry_run":true}`, 200, 0, plan},
 		{"POST", "/scrub", "", 202, 0, `"job_id":"11","kind":"scrub"`},
 		{"POST", "/scrub", `{"bandwidth_limit_bytes_per_second":5}`, 202, 5, `"kind":"scrub"`},
@@ -166,8 +168,10 @@ func TestOperations_SayWhenThereIsNoMaster(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.notReady = "an election is under way"
 	for _, line := range []string{
-		"GET /cluster/jobs", "GET /cluster/jobs/9", "POST /cluster/jobs/9/pause", "POST /cluster/rebalance", "GET /cluster/rebalance", "POST /cluster/scrub",
-		"POST /cluster/workers/n-1/drain", "DELETE /cluster/workers/n-1/drain", "GET /cluster/replication", "GET /cluster/placement/explain?tier=1",
+		"GET /cluster/jobs", "GET /cluster/jobs/9", "POST /cluster/jobs/9/pause", "POST /cluster/rebalance",
+		"GET /cluster/rebalance", "POST /cluster/scrub",
+		"POST /cluster/workers/n-1/drain", "DELETE /cluster/workers/n-1/drain", "GET /cluster/replication",
+		"GET /cluster/placement/explain?tier=1",
 		"GET /cluster/config", "GET /tiers",
 	} {
 		method, path, _ := strings.Cut(line, " ")

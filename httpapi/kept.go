@@ -72,7 +72,8 @@ func checkEncoding(value []byte) error {
 	for coding := range bytes.SplitSeq(value, []byte(",")) {
 		switch coding = trimOWS(coding); {
 		case equalFold(coding, "aws-chunked"):
-			return badHeader("the Content-Encoding aws-chunked is not supported; send the content without signatures in it")
+			return badHeader(
+				"the Content-Encoding aws-chunked is not supported; send the content without signatures in it")
 		case len(value) > 0 && !isToken(coding):
 			return badHeader("the Content-Encoding %q is malformed", clip(string(value)))
 		}

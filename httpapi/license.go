@@ -17,7 +17,10 @@ func newLicense(info *messages.LicenseInfo) *api.License {
 	if info == nil {
 		return nil
 	}
-	a := &api.License{Level: info.Level, State: info.State, Workers: int64(info.Workers), Warnings: append([]string{}, warning.Texts(info.Warnings)...)}
+	a := &api.License{
+		Level: info.Level, State: info.State, Workers: int64(info.Workers),
+		Warnings: append([]string{}, warning.Texts(info.Warnings)...),
+	}
 	if info.MaxWorkers > 0 {
 		a.MaxWorkers = new(int64(info.MaxWorkers))
 	}
@@ -26,7 +29,8 @@ func newLicense(info *messages.LicenseInfo) *api.License {
 		if l.Cluster != "" {
 			a.Cluster = &l.Cluster
 		}
-		a.IssuedAt, a.ExpiresAt, a.InstalledAt = timeOf(l.IssuedUnixMs), timeOf(l.ExpiresUnixMs), timeOf(l.InstalledUnixMs)
+		a.IssuedAt, a.ExpiresAt, a.InstalledAt =
+			timeOf(l.IssuedUnixMs), timeOf(l.ExpiresUnixMs), timeOf(l.InstalledUnixMs)
 	}
 	return a
 }
@@ -81,7 +85,8 @@ func (c *call) installLicense() error {
 		return err
 	}
 	if len(text) > maxLicenseBytes {
-		return model.Errorf(model.CodeTooLarge, "install licence", "the body has %d bytes; a licence is a text of at most 4096", min(len(text), math.MaxInt32)).
+		return model.Errorf(model.CodeTooLarge, "install licence",
+			"the body has %d bytes; a licence is a text of at most 4096", min(len(text), math.MaxInt32)).
 			With(model.DetailReason, "license_too_long")
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)

@@ -16,10 +16,13 @@ func standardLicense() *messages.LicenseInfo {
 	return &messages.LicenseInfo{
 		Level: "standard", State: "active", MaxWorkers: 2, Workers: 1, Warnings: warning.Other.Each("it ends soon"),
 		License: &messages.LicenseRow{
-			Id: "l-1", Customer: "Example", Level: "standard", IssuedUnixMs: 1772600767089, ExpiresUnixMs: 1772700767089, InstalledUnixMs: 1772600768000, Key: "0011", Development: true, Cluster: "c-1",
+			Id: "l-1", Customer: "Example", Level: "standard", IssuedUnixMs: 1772600767089,
+			ExpiresUnixMs: 1772700767089, InstalledUnixMs: 1772600768000, Key: "0011", Development: true,
+			Cluster: "c-1",
 		},
 		Features: []*messages.LicenseFeature{
-			{Name: "data_workers", Granted: true}, {Name: "storage_clustering", Granted: true}, {Name: "tiered_replication", Granted: true, Tiers: []uint32{2, 3}},
+			{Name: "data_workers", Granted: true}, {Name: "storage_clustering", Granted: true},
+			{Name: "tiered_replication", Granted: true, Tiers: []uint32{2, 3}},
 			{Name: "synchronous_replication"}, {Name: "auto_rebalancing", Level: "enterprise"},
 		},
 	}
@@ -40,11 +43,14 @@ func TestLicense_IsShownAndInstalled(t *testing.T) {
 	r = w.do("PUT", storageURL+"/license", bodyOf("TIERCEL LICENSE 1\nand so on\n"))
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, want, string(r.body))
-	assert.Equal(t, []string{"license", "install TIERCEL LICENSE 1\nand so on\n"}, w.gw.asked, "the text goes on as it came")
+	assert.Equal(t, []string{
+		"license", "install TIERCEL LICENSE 1\nand so on\n",
+	}, w.gw.asked, "the text goes on as it came")
 
 	e := wantError(t, w.do("PUT", storageURL+"/license", bodyOf("something else")), 400, "invalid_argument")
 	assert.Equal(t, "license_malformed", e.Error.Details["reason"])
-	e = wantError(t, w.do("PUT", storageURL+"/license", bodyOf(strings.Repeat("x", maxLicenseBytes+1))), 413, "too_large")
+	e = wantError(t, w.do("PUT", storageURL+"/license", bodyOf(strings.Repeat("x", maxLicenseBytes+1))),
+		413, "too_large")
 	assert.Equal(t, "license_too_long", e.Error.Details["reason"])
 	wantError(t, w.do("PUT", storageURL+"/license?force=1", bodyOf("TIERCEL")), 400, "invalid_argument")
 }
@@ -61,7 +67,9 @@ func TestLicense_AClusterWithoutOneIsFree(t *testing.T) {
 func TestLicense_IsPartOfTheStatus(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
-		return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{ClusterId: "c-1"}, State: "healthy", License: standardLicense()}, nil
+		return &messages.ClusterStatusReply{
+			Cluster: &messages.ClusterRow{ClusterId: "c-1"}, State: "healthy", License: standardLicense(),
+		}, nil
 	}
 	r := w.do("GET", clusterURL+"/status", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
@@ -82,7 +90,13 @@ func TestLicense_IsPartOfTheStatus(t *testing.T) {
 
 func TestReceipt_SaysThatTheLicenceIsWhyThereAreFewerCopies(t *testing.T) {
 	text := func(licensed, wanted uint32) string {
-		r := receipt{path: "/a", row: &messages.FileRow{Tier: 1}, wanted: wanted, volumes: []*messages.VolumeRow{{Id: 1, Tier: 1, State: messages.VolumeState_OPEN, LicensedCopies: licensed, Members: []*messages.VolumeMember{{Node: "n-1"}}}}}
+		r := receipt{
+			path: "/a", row: &messages.FileRow{Tier: 1}, wanted: wanted,
+			volumes: []*messages.VolumeRow{
+				{Id: 1, Tier: 1, State: messages.VolumeState_OPEN, LicensedCopies: licensed,
+					Members: []*messages.VolumeMember{{Node: "n-1"}}},
+			},
+		}
 		return string(r.append(nil))
 	}
 	assert.Contains(t, text(1, 3), `"copies_wanted":3,"copies_durable":1,"limited_by":"license"}`)

@@ -85,7 +85,8 @@ func TestPut_AClientMayEndItsSideAfterTheWholeBody(t *testing.T) {
 func TestPut_SaysHowFarABrokenBodyCame(t *testing.T) {
 	w := overTCP(t, Config{})
 	_, br := w.send(putHeader(100_000)+strings.Repeat("a", 50_000), true)
-	assert.Contains(t, wantError(t, readReply(t, br, "PUT"), 400, "invalid_argument").Error.Message, "50000 of 100000 bytes")
+	assert.Contains(t, wantError(t, readReply(t, br, "PUT"), 400, "invalid_argument").Error.Message,
+		"50000 of 100000 bytes")
 }
 
 func TestPut_AGatewaysRefusalArrivesThoughTheBodyIsNotRead(t *testing.T) {
@@ -104,7 +105,8 @@ func TestPut_AGatewaysRefusalArrivesThoughTheBodyIsNotRead(t *testing.T) {
 func TestPut_ASmallUnreadBodyDoesNotEndTheConnectionOrBecomeARequest(t *testing.T) {
 	w := overTCP(t, Config{})
 	smuggled := "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
-	_, br := w.send("PUT "+filesPrefix+"../a HTTP/1.1\r\nHost: h\r\nContent-Length: "+fmt.Sprint(len(smuggled))+"\r\n\r\n"+smuggled+
+	_, br := w.send("PUT "+filesPrefix+"../a HTTP/1.1\r\nHost: h\r\nContent-Length: "+fmt.Sprint(len(smuggled))+
+		"\r\n\r\n"+smuggled+
 		"GET /nothing HTTP/1.1\r\nHost: h\r\n\r\n", false)
 	wantError(t, readReply(t, br, "PUT"), 400, "invalid_argument")
 	wantError(t, readReply(t, br, "GET"), 404, "not_found")
@@ -144,7 +146,9 @@ func TestSlowClient_ThatStallsInABodyIsCutOff(t *testing.T) {
 }
 
 func TestSlowClient_ThatDripsBelowTheRateIsCutOff(t *testing.T) {
-	w := overTCP(t, Config{StallTimeout: 10 * time.Second, RateGrace: 50 * time.Millisecond, MinBytesPerSecond: 1 << 20, Crowded: always})
+	w := overTCP(t, Config{
+		StallTimeout: 10 * time.Second, RateGrace: 50 * time.Millisecond, MinBytesPerSecond: 1 << 20, Crowded: always,
+	})
 	c, br := w.send(putHeader(1<<20)+strings.Repeat("a", 9000), false)
 	stop := drip(c, time.Millisecond)
 	defer stop()
@@ -174,7 +178,9 @@ func drip(c net.Conn, every time.Duration) (stop func()) {
 func TestSlowClient_ThatKeepsMovingIsServedBeyondEveryTimeout(t *testing.T) {
 	t.Parallel()
 	const stall = 3 * time.Second
-	w := overTCP(t, Config{StallTimeout: stall, HeaderTimeout: time.Second, RateGrace: 500 * time.Millisecond, MinBytesPerSecond: 1})
+	w := overTCP(t, Config{
+		StallTimeout: stall, HeaderTimeout: time.Second, RateGrace: 500 * time.Millisecond, MinBytesPerSecond: 1,
+	})
 	const pieces, piece = 50, 1000
 	patiently(t, func() error {
 		// The first 8 KiB are read before the handler runs and do not count for the rate.
@@ -297,7 +303,8 @@ func TestLimits_OnConnectionsAreAnsweredInTheFormOfErrors(t *testing.T) {
 			assert.True(t, closed)
 			assert.Equal(t, 1.0, valueOf(w.server.met.refusedConnections.WithLabelValues(c.limit)))
 			first.Close()
-			assert.Eventually(t, func() bool { return w.raw(probe).status == 200 }, longEnough, 5*time.Millisecond, "the place is not free again")
+			assert.Eventually(t, func() bool { return w.raw(probe).status == 200 }, longEnough, 5*time.Millisecond,
+				"the place is not free again")
 		})
 	}
 }

@@ -49,7 +49,8 @@ func (c *call) serveLinkCall() error {
 	}
 	if tenant := asked.Ref.GetTenant(); !c.who.Cluster() && c.who.Tenant != tenant {
 		return c.refuse(model.Errorf(model.CodePermissionDenied, "authorize",
-			"the token %q is bound to the tenant %q, and the link is not", c.who.Name, c.who.Tenant), "permission_denied")
+			"the token %q is bound to the tenant %q, and the link is not", c.who.Name, c.who.Tenant),
+			"permission_denied")
 	}
 	if err := x.reserveAnswer(asked); err != nil {
 		return err

@@ -60,7 +60,9 @@ func (r linkRequest) appendHeld(ctx context.Context, out *api.LinkFileList, afte
 }
 
 // appendConflicts returns the place of the next conflicts, or "".
-func (r linkRequest) appendConflicts(ctx context.Context, out *api.LinkFileList, after string, limit int) (string, error) {
+func (r linkRequest) appendConflicts(
+	ctx context.Context, out *api.LinkFileList, after string, limit int,
+) (string, error) {
 	page, err := r.links.Conflicts(ctx, r.name, after, uint32(limit))
 	for _, f := range page.GetFiles() {
 		out.Files = append(out.Files, api.LinkFile{

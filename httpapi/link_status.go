@@ -84,11 +84,13 @@ func (s *Server) warnOfLinks(a *api.ClusterStatus) []*messages.LinkStatus {
 		}
 		if l.Error != "" && l.Link.Terms.GetRole().GetSwitching() {
 			add(warning.LinkSwitchStuck,
-				"the link %s refuses writes below %v, because a switch cannot end; 'tiercel link promote %[1]s' ends it", l.Link.Scope.Prefixes)
+				"the link %s refuses writes below %v, because a switch cannot end; "+
+					"'tiercel link promote %[1]s' ends it", l.Link.Scope.Prefixes)
 		}
 		if l.Link.Terms.GetSettings().GetPaused() {
 			add(warning.LinkPaused,
-				"the link %s is paused, with %d changes waiting; 'tiercel link resume %[1]s' continues it", l.Backlog.GetFiles())
+				"the link %s is paused, with %d changes waiting; 'tiercel link resume %[1]s' continues it",
+				l.Backlog.GetFiles())
 		}
 		if l.Held > 0 {
 			add(warning.LinkFilesHeld,

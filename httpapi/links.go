@@ -63,7 +63,8 @@ func blameLink(err error) error {
 	switch code := model.CodeOf(err); {
 	case code == model.CodeUnauthenticated || code == model.CodePermissionDenied:
 		return model.Errorf(model.CodeInvalidArgument, "link",
-			"the link's token name must be an entry of --link-secrets with a token of the role link; %s", messageOf(err))
+			"the link's token name must be an entry of --link-secrets with a token of the role link; %s",
+			messageOf(err))
 	case messages.FromError(err).GetDetails()[model.DetailReason] == messages.LinkUnreachable:
 		return model.Errorf(model.CodeInvalidArgument, "link", "%s", messageOf(err)).
 			With(model.DetailReason, messages.LinkUnreachable)

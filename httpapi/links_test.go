@@ -35,7 +35,8 @@ func (*fakeLinks) Add(context.Context, *messages.LinkRow) (*messages.LinkStatus,
 func (f *fakeLinks) List(context.Context) ([]*messages.LinkStatus, error) {
 	f.lists.Add(1)
 	return []*messages.LinkStatus{{
-		Link: &messages.LinkRow{Scope: &messages.LinkScope{Name: "dr"}}, Error: "no route", LagMs: 1500, Held: 2, Conflicts: 3,
+		Link: &messages.LinkRow{Scope: &messages.LinkScope{Name: "dr"}}, Error: "no route", LagMs: 1500,
+		Held: 2, Conflicts: 3,
 		Backlog: &messages.LinkBacklog{Files: 4, Bytes: 5},
 	}}, nil
 }
@@ -80,11 +81,14 @@ func TestLinkCalls_AreBoundedAndHeartbeatsDoNotWaitForContent(t *testing.T) {
 	require.NoError(t, messages.DecodeLink(w.callLink("", store).body, answer, func(int64) error { return nil }))
 	assert.True(t, bytes.Equal(pattern(1<<20), answer.Pieces[1].Body))
 
-	swelling := framed(&messages.LinkCall{Kind: &messages.LinkCall_Query{Query: &messages.LinkQuery{Paths: make([]string, 1<<19)}}})
+	swelling := framed(&messages.LinkCall{
+		Kind: &messages.LinkCall_Query{Query: &messages.LinkQuery{Paths: make([]string, 1<<19)}},
+	})
 	for _, body := range [][]byte{nil, {1, 255}, {0, 0}, store[:len(store)-1], swelling} {
 		wantError(t, w.callLink("", body), 400, "invalid_argument")
 	}
-	head := fmt.Sprintf("POST %s/cluster/link-calls HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", basePath, messages.MaxLinkBytes+1)
+	head := fmt.Sprintf("POST %s/cluster/link-calls HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", basePath,
+		messages.MaxLinkBytes+1)
 	wantError(t, w.raw(head+string(pattern(9<<10))), 413, "too_large") // before the rest is sent
 	require.Eventually(t, func() bool { return len(w.server.linkTurns) == 0 && w.server.batches.held.Load() == 0 },
 		time.Minute, time.Millisecond, "memory is given back")
@@ -99,8 +103,10 @@ func TestLinkCalls_AreBoundedAndHeartbeatsDoNotWaitForContent(t *testing.T) {
 func TestLinks_ABadRequestSaysWhatIsWrong(t *testing.T) {
 	w := inMemory(t, Config{Links: &fakeLinks{}})
 	for body, want := range map[string]string{
-		`{"prefix":["/a/"]}`: `did you mean "prefixes"`, `{"prefixes":"/a/"}`: "list of strings", `{"endpoints":[1]}`: "list of strings",
-		`{"mode":"both"}`: "one_way or two_way", `{"` + limitField + `":-1}`: "whole number", `{"name":"dr"}`: "--link-secrets",
+		`{"prefix":["/a/"]}`: `did you mean "prefixes"`, `{"prefixes":"/a/"}`: "list of strings",
+		`{"endpoints":[1]}`: "list of strings",
+		`{"mode":"both"}`:   "one_way or two_way", `{"` + limitField + `":-1}`: "whole number",
+		`{"name":"dr"}`: "--link-secrets",
 	} {
 		r := w.do("POST", storageURL+"/cluster/links", strings.NewReader(body))
 		assert.Contains(t, wantError(t, r, 400, "invalid_argument").Error.Message, want)
@@ -110,7 +116,8 @@ func TestLinks_ABadRequestSaysWhatIsWrong(t *testing.T) {
 func TestLinks_FilesArePagedAcrossBothStates(t *testing.T) {
 	w := inMemory(t, Config{Links: &fakeLinks{}})
 	for query, want := range map[string]string{
-		"limit=1": "/h /h2 /c /c2 ", "state=held,conflict": "/h /h2/c /c2 ", "state=held": "/h /h2 ", "state=conflict": "/c /c2 ",
+		"limit=1": "/h /h2 /c /c2 ", "state=held,conflict": "/h /h2/c /c2 ", "state=held": "/h /h2 ",
+		"state=conflict": "/c /c2 ",
 	} {
 		var page api.LinkFileList
 		got := ""
@@ -130,9 +137,11 @@ func TestLinks_StatusAndMetricsShowTroubleAndDoNotWaitForAMaster(t *testing.T) {
 	w := inMemory(t, Config{Links: links, MasterTerm: func() uint64 { return 1 }, ScrapePatience: longEnough})
 	status := &messages.ClusterStatusReply{State: "healthy"}
 	w.gw.status = func() (*messages.ClusterStatusReply, error) { return status, nil }
-	shown := string(w.do("GET", storageURL+"/cluster/status", nil).body) + string(w.do("GET", "http://tiercel/metrics", nil).body)
+	shown := string(w.do("GET", storageURL+"/cluster/status", nil).body) +
+		string(w.do("GET", "http://tiercel/metrics", nil).body)
 	for _, want := range []string{
-		`"state":"degraded"`, "dr is disconnected (no route)", "cannot send 2", "conflicts (3)", `connected{link="dr"} 0`,
+		`"state":"degraded"`, "dr is disconnected (no route)", "cannot send 2", "conflicts (3)",
+		`connected{link="dr"} 0`,
 		`tiercel_link_lag_seconds{link="dr"} 1.5`, `held_files{link="dr"} 2`, `conflict_files{link="dr"} 3`,
 		`backlog_files{link="dr"} 4`, `backlog_bytes{link="dr"} 5`,
 	} {

@@ -64,7 +64,8 @@ func (c *call) firstPage(q map[string]string) (req *messages.List, err error) {
 	if text, given := q["limit"]; given {
 		limit, err := strconv.ParseUint(text, 10, 32)
 		if err != nil || limit < 1 || limit > model.MaxListLimit {
-			return nil, model.Errorf(model.CodeInvalidArgument, "list", "the limit %q must be a number from 1 to %d", clip(text), model.MaxListLimit)
+			return nil, model.Errorf(model.CodeInvalidArgument, "list",
+				"the limit %q must be a number from 1 to %d", clip(text), model.MaxListLimit)
 		}
 		req.Limit = uint32(limit)
 	}

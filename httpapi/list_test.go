@@ -100,7 +100,8 @@ func TestJSONBody_IsReadStrictly(t *testing.T) {
 		assert.Contains(t, e.Error.Message, want, body)
 	}
 	wantError(t, post(`{"from":"/`+strings.Repeat("a", maxJSONBytes)+`"}`), 413, "too_large")
-	wantError(t, w.do("POST", "http://tiercel/api/v1/storage/move", struct{ *strings.Reader }{strings.NewReader(strings.Repeat(" ", maxJSONBytes+1))}), 413, "too_large")
+	wantError(t, w.do("POST", "http://tiercel/api/v1/storage/move",
+		struct{ *strings.Reader }{strings.NewReader(strings.Repeat(" ", maxJSONBytes+1))}), 413, "too_large")
 	assert.Equal(t, 200, post(` {"from":"\/a","to":"/\ud83d\ude00","overwrite":null} `+"\n").status)
 	assert.Equal(t, []string{"/😀"}, w.listAll(t, "", ""))
 }
@@ -131,7 +132,8 @@ func TestQuery_UnknownParametersNameTheNearestOne(t *testing.T) {
 		e := wantError(t, w.do("GET", fileURL+"?"+query, nil), 400, "invalid_argument")
 		assert.Contains(t, e.Error.Message, want, query)
 	}
-	e := wantError(t, w.do("GET", "http://tiercel/api/v1/storage/cluster/status?verbose=1", nil), 400, "invalid_argument")
+	e := wantError(t, w.do("GET", "http://tiercel/api/v1/storage/cluster/status?verbose=1", nil), 400,
+		"invalid_argument")
 	assert.Contains(t, e.Error.Message, "none are taken here")
 }
 
@@ -152,13 +154,17 @@ func TestList_PagesThroughEverythingInOrder(t *testing.T) {
 	page := decodeListing(t, r)
 	require.Len(t, page.Files, 1)
 	f := page.Files[0]
-	assert.Equal(t, listedFile{Path: "/a/1", SizeBytes: 4, Tier: 1, Version: 1, ETag: w.get("/a/1").header.Get("ETag"), ModifiedAt: "2026-03-04T05:06:07.089Z"}, f)
+	assert.Equal(t, listedFile{
+		Path: "/a/1", SizeBytes: 4, Tier: 1, Version: 1, ETag: w.get("/a/1").header.Get("ETag"),
+		ModifiedAt: "2026-03-04T05:06:07.089Z",
+	}, f)
 	assert.Contains(t, string(r.body), `"prefixes":[]`)
 
 	// A cursor belongs to its listing.
 	for _, other := range []string{"?cursor=", "?prefix=/a/b&cursor=", "?prefix=/a/&delimiter=/&cursor="} {
 		wantError(t, w.do("GET", fileURL+other+page.NextCursor, nil), 400, "invalid_argument")
 	}
-	wantError(t, w.do("GET", fileURL+"?prefix=/a/&cursor="+page.NextCursor, nil, "X-Tenant-ID: other"), 400, "invalid_argument")
+	wantError(t, w.do("GET", fileURL+"?prefix=/a/&cursor="+page.NextCursor, nil, "X-Tenant-ID: other"), 400,
+		"invalid_argument")
 	assert.Equal(t, 200, w.do("GET", fileURL+"?prefix=/a/&cursor="+page.NextCursor, nil).status)
 }

@@ -68,7 +68,9 @@ func (l *listener) Accept() (net.Conn, error) {
 
 // passes reports whether an Accept error is temporary.
 func passes(err error) bool {
-	for _, e := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EINTR} {
+	for _, e := range []syscall.Errno{
+		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EINTR,
+	} {
 		if errors.Is(err, e) {
 			return true
 		}
@@ -196,7 +198,8 @@ func (l *listener) crowded(c *conn) bool {
 	l.mu.Lock()
 	ofSource := l.sources[c.source]
 	l.mu.Unlock()
-	return int(l.opened.Load()) > l.limits.MaxConnections*3/4 || ofSource > l.limits.MaxConnectionsPerIP*3/4 || l.limits.Crowded()
+	return int(l.opened.Load()) > l.limits.MaxConnections*3/4 || ofSource > l.limits.MaxConnectionsPerIP*3/4 ||
+		l.limits.Crowded()
 }
 
 func keyOf(a net.Addr) ipKey {

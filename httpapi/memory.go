@@ -43,7 +43,8 @@ func (s *share) take(bytes int64) error {
 	from, ok := s.of.credit.Try(part, bytes)
 	if !ok {
 		s.of.refused.Store(time.Now().UnixNano())
-		return model.Errorf(model.CodeOverloaded, "read batch", "%s is in use by other requests; try again, or send a smaller batch", s.of.name)
+		return model.Errorf(model.CodeOverloaded, "read batch",
+			"%s is in use by other requests; try again, or send a smaller batch", s.of.name)
 	}
 	s.held[from] += bytes
 	s.of.held.Add(bytes)

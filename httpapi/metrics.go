@@ -40,7 +40,8 @@ func newMetrics(reg *prometheus.Registry) *httpMetrics {
 			Name: "tiercel_http_sent_bytes_total", Help: "Bytes written to clients, headers included.",
 		}),
 		refusedConnections: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "tiercel_http_refused_connections_total", Help: "Connections beyond a limit, by limit: total or address.",
+			Name: "tiercel_http_refused_connections_total",
+			Help: "Connections beyond a limit, by limit: total or address.",
 		}, []string{"limit"}),
 		cutResponses: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tiercel_http_cut_responses_total", Help: "Responses that ended before their declared length.",

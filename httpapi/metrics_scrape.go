@@ -69,7 +69,8 @@ type meteredTenants []*messages.QuotaInfo
 func (s *Server) readTenants(ctx context.Context) *meteredTenants {
 	var all meteredTenants
 	for after := ""; ; {
-		page, err := ask[*messages.ListQuotasReply](ctx, s.gw, &messages.ListQuotas{After: after, Limit: maxQuotasLimit})
+		page, err := ask[*messages.ListQuotasReply](ctx, s.gw,
+			&messages.ListQuotas{After: after, Limit: maxQuotasLimit})
 		if err != nil {
 			return nil
 		}

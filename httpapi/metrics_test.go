@@ -48,7 +48,9 @@ func (*troubledMaster) Ask(_ context.Context, request messages.Headed) (messages
 		if m.After == "" {
 			return &messages.ListQuotasReply{Next: "a", Quotas: []*messages.QuotaInfo{{Tenant: "a", UsedBytes: 7}}}, nil
 		}
-		return &messages.ListQuotasReply{Quotas: []*messages.QuotaInfo{{Tenant: "b", Limited: true, LimitBytes: 8}}}, nil
+		return &messages.ListQuotasReply{
+			Quotas: []*messages.QuotaInfo{{Tenant: "b", Limited: true, LimitBytes: 8}},
+		}, nil
 	}
 	return &messages.DescribeReplicationReply{Tiers: []*messages.TierReplication{
 		{Tier: 1, DebtBytes: 11, OldestDebtSeconds: 12, Sealed: 13, Lost: 14, Stranded: 15},

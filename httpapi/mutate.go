@@ -181,7 +181,8 @@ func (c *call) readRetier() (*model.RetierRequest, error) {
 		return nil, err
 	}
 	if req.After != "" && !strings.HasPrefix(req.After, prefixOf(obj)) {
-		return nil, badJSON("the field \"after\" does not begin with \"prefix\"; it is the \"next\" of the answer before")
+		return nil,
+			badJSON("the field \"after\" does not begin with \"prefix\"; it is the \"next\" of the answer before")
 	}
 	if req.Prefix, err = obj.text("prefix"); err != nil {
 		return nil, err

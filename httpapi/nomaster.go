@@ -30,7 +30,9 @@ func askMaster[R any](c *call, ask func(context.Context) (R, error)) (R, error) 
 	ctx, cancel := c.context(patience)
 	defer cancel()
 	reply, err := ask(ctx)
-	if code := model.CodeOf(err); !ready && (code == model.CodeDeadlineExceeded || code == model.CodeUnavailable || errors.Is(err, context.DeadlineExceeded)) {
+	if code := model.CodeOf(err); !ready &&
+		(code == model.CodeDeadlineExceeded || code == model.CodeUnavailable ||
+			errors.Is(err, context.DeadlineExceeded)) {
 		if why == "" {
 			why = "there is no master"
 		}
@@ -63,7 +65,8 @@ func (c *call) lastKnown(err error) (*messages.ClusterStatusReply, error) {
 // notKnownHere returns no_master for an item that the local catalog lacks. The catalog may be stale, so not_found could
 // be wrong.
 func notKnownHere(what string, noMaster error) error {
-	return model.Errorf(model.CodeNoMaster, "ask the master", "this node knows of no %s, and cannot ask: %s", what, messageOf(noMaster))
+	return model.Errorf(model.CodeNoMaster, "ask the master",
+		"this node knows of no %s, and cannot ask: %s", what, messageOf(noMaster))
 }
 
 // workers asks the master for all workers, or for the one named. Without a master, it uses the local catalog.

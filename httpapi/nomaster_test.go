@@ -19,11 +19,20 @@ func withoutMaster(t *testing.T) *world {
 	w.gw.notReady = "no master"
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
 		return &messages.ClusterStatusReply{
-			Cluster: &messages.ClusterRow{ClusterId: "c-1", Generation: 2, Term: 7, Master: "n-1"}, State: "no_master", Unchecked: true,
-			WorkerNodes: []string{"n-1", "n-2"}, Workers: []*messages.WorkerRow{{Address: "a:1"}, {Address: "a:2", State: messages.WorkerState_DEGRADED}},
-			Volumes:  []*messages.VolumeRow{{Id: 7, Tier: 1, Members: []*messages.VolumeMember{{Node: "n-2", Verified: true}}}},
+			Cluster: &messages.ClusterRow{ClusterId: "c-1", Generation: 2, Term: 7, Master: "n-1"}, State: "no_master",
+			Unchecked:   true,
+			WorkerNodes: []string{"n-1", "n-2"},
+			Workers: []*messages.WorkerRow{
+				{Address: "a:1"}, {Address: "a:2", State: messages.WorkerState_DEGRADED},
+			},
+			Volumes: []*messages.VolumeRow{
+				{Id: 7, Tier: 1, Members: []*messages.VolumeMember{{Node: "n-2", Verified: true}}},
+			},
 			Warnings: warning.Other.Each("this node hears 1 of the 3 voters"),
-			Jobs:     []*messages.JobRow{{Id: 4, Kind: messages.JobKind_REPAIR, State: messages.JobState_RUNNING}, {Id: 5, Kind: messages.JobKind_DRAIN, State: messages.JobState_DONE}},
+			Jobs: []*messages.JobRow{
+				{Id: 4, Kind: messages.JobKind_REPAIR, State: messages.JobState_RUNNING},
+				{Id: 5, Kind: messages.JobKind_DRAIN, State: messages.JobState_DONE},
+			},
 		}, nil
 	}
 	return w
@@ -48,7 +57,8 @@ func TestWithoutMaster_WorkersAreShownAsThisNodeLastKnewThem(t *testing.T) {
 	doc, _ := readDocument(t)
 	assertDescribed(t, doc, "Worker", r.body)
 	unknown := wantError(t, w.do("GET", clusterURL+"/workers/n-9", nil), 503, "no_master")
-	assert.Contains(t, unknown.Error.Message, `this node knows of no worker "n-9", and cannot ask: no master`, "it may have joined since")
+	assert.Contains(t, unknown.Error.Message,
+		`this node knows of no worker "n-9", and cannot ask: no master`, "it may have joined since")
 	wantError(t, w.do("GET", clusterURL+"/master", nil), 503, "no_master")
 }
 
@@ -113,6 +123,8 @@ func TestWithoutMaster_AFileIsMarkedWhetherThisNodeKnowsItOrNot(t *testing.T) {
 func TestWithoutMaster_NothingIsChangedOnTheGroundOfOldSettings(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.unchecked = true
-	wantError(t, w.do("PUT", "http://tiercel/api/v1/storage/tiers/1/config", strings.NewReader(`{"copies":2}`)), 503, "no_master")
-	wantError(t, w.do("PUT", clusterURL+"/config", strings.NewReader(`{"compaction":{"dead_share":0.5}}`), "If-Match: *"), 503, "no_master")
+	wantError(t, w.do("PUT", "http://tiercel/api/v1/storage/tiers/1/config", strings.NewReader(`{"copies":2}`)),
+		503, "no_master")
+	wantError(t, w.do("PUT", clusterURL+"/config", strings.NewReader(`{"compaction":{"dead_share":0.5}}`),
+		"If-Match: *"), 503, "no_master")
 }

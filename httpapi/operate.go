@@ -42,7 +42,11 @@ func (c *call) listRebalances() error {
 	if err != nil {
 		return err
 	}
-	out := api.RebalanceList{Jobs: newJobs(reply.Jobs, func(row *messages.JobRow) bool { return row.GetKind() == messages.JobKind_REBALANCE })}
+	out := api.RebalanceList{
+		Jobs: newJobs(reply.Jobs, func(row *messages.JobRow) bool {
+			return row.GetKind() == messages.JobKind_REBALANCE
+		}),
+	}
 	for i := range out.Jobs {
 		if j := &out.Jobs[i]; out.Current == nil && j.EndedAt == nil {
 			out.Current = j

@@ -38,7 +38,9 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 	case *messages.ExplainPlacement:
 		return answered(g.ExplainPlacement(ctx, model.Tier(m.Tier), m.Bytes, m.From))
 	case *messages.ChangeTier:
-		return answered(g.ChangeTier(ctx, &messages.SetTier{Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked}))
+		return answered(g.ChangeTier(ctx, &messages.SetTier{
+			Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked,
+		}))
 	case *messages.ChangeSettings:
 		return answered(g.ChangeSettings(ctx, m.Settings, m.IfVersion, m.AutoRebalanceAsked))
 	case *messages.ListQuotas:

@@ -24,7 +24,8 @@ func (s *Server) checkOrigin(ctx *fasthttp.RequestCtx, trusted func(origin *url.
 		return nil
 	}
 	return model.Errorf(model.CodePermissionDenied, "authorize",
-		"a page from %q may not use a node without tokens; open the node by its IP address, or start it with --auth-tokens",
+		"a page from %q may not use a node without tokens; open the node by its IP address, "+
+			"or start it with --auth-tokens",
 		clip(string(sent)))
 }
 

@@ -69,7 +69,8 @@ func TestRefusal_ReachesAClientThatSendsEverythingBeforeItReads(t *testing.T) {
 			const size = 24 << 20
 			for framing, body := range map[string]io.Reader{
 				fmt.Sprintf("Content-Length: %d", size): io.LimitReader(endless{}, size),
-				"Transfer-Encoding: chunked":            io.MultiReader(strings.NewReader("1800000\r\n"), io.LimitReader(endless{}, size), strings.NewReader("\r\n0\r\n\r\n")),
+				"Transfer-Encoding: chunked": io.MultiReader(strings.NewReader("1800000\r\n"),
+					io.LimitReader(endless{}, size), strings.NewReader("\r\n0\r\n\r\n")),
 			} {
 				r, err := c.w.sendThenRead(c.head+"\r\n"+framing, body)
 				require.NoError(t, err, framing)
@@ -103,12 +104,15 @@ func TestBatch_OfAnyNumberOfItemsAnswersAClientThatReadsLast(t *testing.T) {
 		status int
 		listed int
 	}{
-		"to its end":                   {strings.Repeat(line, items), 200, items},
-		"with a line that is too long": {strings.Repeat(line, items/2) + string(make([]byte, 30<<20)), 200, items/2 + 1},
+		"to its end": {strings.Repeat(line, items), 200, items},
+		"with a line that is too long": {strings.Repeat(line, items/2) + string(make([]byte, 30<<20)),
+			200, items/2 + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w.t = t
-			r, err := w.sendThenRead(fmt.Sprintf("POST %s/batch HTTP/1.1\r\nHost: h\r\nContent-Type: %s\r\nContent-Length: %d", basePath, typeNDJSON, len(c.body)), strings.NewReader(c.body))
+			r, err := w.sendThenRead(
+				fmt.Sprintf("POST %s/batch HTTP/1.1\r\nHost: h\r\nContent-Type: %s\r\nContent-Length: %d", basePath,
+					typeNDJSON, len(c.body)), strings.NewReader(c.body))
 			require.NoError(t, err)
 			require.Equal(t, c.status, r.status)
 			assert.Len(t, decodeBatch(t, r).Items, c.listed)
@@ -125,7 +129,8 @@ func TestBatch_ThatEndsEarlyAnswersAClientThatReadsLast(t *testing.T) {
 	}
 	archive := tarOf(t, entries...)
 	rest := int64(64 << 20) // behind the end of the archive
-	r, err := w.sendThenRead(fmt.Sprintf("POST %s/batch HTTP/1.1\r\nHost: h\r\nContent-Type: %s\r\nContent-Length: %d", basePath, typeTar, int64(len(archive))+rest),
+	r, err := w.sendThenRead(fmt.Sprintf("POST %s/batch HTTP/1.1\r\nHost: h\r\nContent-Type: %s\r\nContent-Length: %d",
+		basePath, typeTar, int64(len(archive))+rest),
 		io.MultiReader(strings.NewReader(string(archive)), io.LimitReader(endless{}, rest)))
 	require.NoError(t, err)
 	wantError(t, r, 400, "invalid_argument")
@@ -140,7 +145,10 @@ func TestSlowClient_MayPauseUnlessOthersWait(t *testing.T) {
 	for _, crowded := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crowded=%v", crowded), func(t *testing.T) {
 			t.Parallel()
-			w := overTCP(t, Config{CrowdedStallTimeout: 50 * time.Millisecond, HeaderTimeout: time.Second, Crowded: func() bool { return crowded }})
+			w := overTCP(t, Config{
+				CrowdedStallTimeout: 50 * time.Millisecond, HeaderTimeout: time.Second,
+				Crowded: func() bool { return crowded },
+			})
 			for _, begun := range []int{100_000, 0} { // in the midst, and before the first byte
 				c, br := w.send(putHeader(200_000)+strings.Repeat("a", begun), false)
 				if begun == 0 && crowded {
@@ -176,7 +184,8 @@ func TestPut_WhoseConditionFailsIsRefusedBeforeItsBody(t *testing.T) {
 		{"expecting, must not exist", "there", expect + "\r\nIf-None-Match: *", 412},
 		{"expecting, must exist", "missing", expect + "\r\nIf-Match: *", 412},
 		{"expecting, holds", "there", expect + "\r\nIf-Match: *", 100},
-		{"expecting, perhaps stored by the same key", "there", expect + "\r\nIf-None-Match: *\r\nIdempotency-Key: k", 100},
+		{"expecting, perhaps stored by the same key", "there",
+			expect + "\r\nIf-None-Match: *\r\nIdempotency-Key: k", 100},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w.t = t
@@ -205,7 +214,9 @@ func TestPut_WhoseConditionFailsIsRefusedBeforeItsBody(t *testing.T) {
 func TestSlowClient_GivesUpWhatAnotherWaitsFor(t *testing.T) {
 	slots := make(chan struct{}, 4)
 	var waiting atomic.Int64
-	w := overTCP(t, Config{CrowdedStallTimeout: 50 * time.Millisecond, Crowded: func() bool { return waiting.Load() > 0 }})
+	w := overTCP(t, Config{
+		CrowdedStallTimeout: 50 * time.Millisecond, Crowded: func() bool { return waiting.Load() > 0 },
+	})
 	w.gw.onPut = func(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
 		waiting.Add(1)
 		slots <- struct{}{}

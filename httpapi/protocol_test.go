@@ -17,17 +17,22 @@ import (
 func TestErrors_EachCodeHasItsStatusAndForm(t *testing.T) {
 	w := inMemory(t, Config{})
 	want := map[model.Code]int{
-		"invalid_argument": 400, "unauthenticated": 401, "permission_denied": 403, "license_denied": 403, "not_found": 404,
-		"method_not_allowed": 405, "conflict": 409, "precondition_failed": 412, "too_large": 413, "range_not_satisfiable": 416,
-		"overloaded": 429, "internal": 500, "corrupt": 500, "no_master": 503, "stale_epoch": 503, "insufficient_replicas": 503,
-		"unavailable": 503, "outcome_unknown": 503, "deadline_exceeded": 504, "quota_exceeded": 507, "cluster_full": 507,
+		"invalid_argument": 400, "unauthenticated": 401, "permission_denied": 403, "license_denied": 403,
+		"not_found":          404,
+		"method_not_allowed": 405, "conflict": 409, "precondition_failed": 412, "too_large": 413,
+		"range_not_satisfiable": 416,
+		"overloaded":            429, "internal": 500, "corrupt": 500, "no_master": 503, "stale_epoch": 503,
+		"insufficient_replicas": 503,
+		"unavailable":           503, "outcome_unknown": 503, "deadline_exceeded": 504, "quota_exceeded": 507,
+		"cluster_full": 507,
 	}
 	require.Len(t, want, len(model.Codes))
 	require.Len(t, statuses, len(model.Codes))
 	for _, code := range model.Codes {
 		t.Run(string(code), func(t *testing.T) {
 			w.gw.onStat = func(string) error {
-				return model.Errorf(code, "op", "what happened: %w", io.ErrClosedPipe).With("tenant", "a").With("limit", "7")
+				return model.Errorf(code, "op", "what happened: %w", io.ErrClosedPipe).With("tenant", "a").
+					With("limit", "7")
 			}
 			r := w.get("/a")
 			e := wantError(t, r, want[code], string(code))
@@ -48,7 +53,10 @@ func TestErrors_RetryAfterIsWholeSecondsRoundedUp(t *testing.T) {
 
 func TestErrors_WithoutACodeTellNothingOfTheirCause(t *testing.T) {
 	w := inMemory(t, Config{})
-	for _, err := range []error{io.ErrClosedPipe, model.Errorf(model.CodeVolumeSealed, "secret", "secret"), model.Errorf("made_up", "secret", "secret")} {
+	for _, err := range []error{
+		io.ErrClosedPipe, model.Errorf(model.CodeVolumeSealed, "secret", "secret"),
+		model.Errorf("made_up", "secret", "secret"),
+	} {
 		w.gw.onStat = func(string) error { return err }
 		e := wantError(t, w.get("/a"), 500, "internal")
 		assert.NotContains(t, e.Error.Message, "secret")
@@ -86,7 +94,8 @@ func TestRequestID_IsTheClientsWhenSaneAndOursOtherwise(t *testing.T) {
 func TestRoutes_UnknownOnesAre404AndWrongMethods405(t *testing.T) {
 	w := inMemory(t, Config{})
 	const base = "http://tiercel/api/v1/storage"
-	for _, url := range []string{"http://tiercel/nothing", base, base + "/", base + "/batches", base + "/files2", base + "/Files/a",
+	for _, url := range []string{"http://tiercel/nothing", base, base + "/", base + "/batches", base + "/files2",
+		base + "/Files/a",
 		base + "/cluster/status/", "http://tiercel/healthz/", "http://tiercel/api/v1/%73torage/files/a"} {
 		wantError(t, w.do("GET", url, nil), 404, "not_found")
 	}
@@ -207,8 +216,10 @@ func TestExpect_RefusesBeforeTheBodyAndOtherwiseAsksForIt(t *testing.T) {
 		{"tier", "PUT " + filesPrefix + "a" + head + "X-Storage-Tier: 9\r\n\r\n", 400, "invalid_argument"},
 		{"meta", "PUT " + filesPrefix + "a" + head + "X-Meta-A: \xff\r\n\r\n", 400, "invalid_argument"},
 		{"condition", "PUT " + filesPrefix + "a" + head + "If-Match: x\r\n\r\n", 400, "invalid_argument"},
-		{"size", "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 5497558138881\r\n\r\n", 413, "too_large"},
-		{"JSON size", "POST " + basePath + "/move HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 65537\r\n\r\n", 413, "too_large"},
+		{"size", "PUT " + filesPrefix +
+			"a HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 5497558138881\r\n\r\n", 413, "too_large"},
+		{"JSON size", "POST " + basePath +
+			"/move HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 65537\r\n\r\n", 413, "too_large"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, closed := w.exchange(c.request, true)

@@ -60,7 +60,8 @@ func (c *call) putTime(size int64) time.Duration {
 	}
 	seconds := size / c.s.cfg.MinBytesPerSecond
 	const longest = 200 * 365 * 24 * 3600 // about what a time.Duration holds
-	return time.Duration(min(seconds, longest))*time.Second + c.s.cfg.RateGrace + c.s.cfg.StallTimeout + c.s.cfg.RequestTimeout
+	return time.Duration(min(seconds, longest))*time.Second + c.s.cfg.RateGrace + c.s.cfg.StallTimeout +
+		c.s.cfg.RequestTimeout
 }
 
 // readPut validates the path and headers of a PUT. It returns the request without its body, and the conditions.
@@ -142,7 +143,8 @@ func (c *call) readContent() (err error) {
 // readPlainContent is readContent for a body that is read here, so it must not be compressed.
 func (c *call) readPlainContent() error {
 	if e := c.h.encoding(); len(e) > 0 && !equalFold(e, "identity") {
-		return badHeader("the Content-Encoding %q is not supported here; send the body as it is to be read", clip(string(e)))
+		return badHeader("the Content-Encoding %q is not supported here; send the body as it is to be read",
+			clip(string(e)))
 	}
 	return c.readContent()
 }

@@ -53,7 +53,9 @@ func (c *call) listQuotas() error {
 			return err
 		}
 	}
-	reply, err := lookUp[*messages.ListQuotasReply](c, &messages.ListQuotas{Tenant: tenant, After: after, Limit: uint32(limit)})
+	reply, err := lookUp[*messages.ListQuotasReply](c, &messages.ListQuotas{
+		Tenant: tenant, After: after, Limit: uint32(limit),
+	})
 	if err != nil {
 		return err
 	}
@@ -134,11 +136,13 @@ func (c *call) verifyQuotas() error {
 		return err
 	}
 	out := api.QuotaVerification{
-		OK: len(reply.Differences) == 0, Tenants: int64(reply.Tenants), Files: int64(reply.Files), Applied: reply.Applied, Differences: []api.QuotaDifference{},
+		OK: len(reply.Differences) == 0, Tenants: int64(reply.Tenants), Files: int64(reply.Files),
+		Applied: reply.Applied, Differences: []api.QuotaDifference{},
 	}
 	for _, d := range reply.Differences {
 		out.Differences = append(out.Differences, api.QuotaDifference{
-			Tenant: d.Tenant, CountedBytes: d.CountedBytes, FoundBytes: d.FoundBytes, CountedFiles: d.CountedFiles, FoundFiles: d.FoundFiles,
+			Tenant: d.Tenant, CountedBytes: d.CountedBytes, FoundBytes: d.FoundBytes, CountedFiles: d.CountedFiles,
+			FoundFiles: d.FoundFiles,
 		})
 	}
 	return c.answerValue(out)

@@ -43,7 +43,9 @@ func (g *fakeGateway) Quotas(_ context.Context, tenant, after string, limit uint
 	return r, nil
 }
 
-func (g *fakeGateway) ChangeQuota(_ context.Context, tenant string, limitBytes *int64) (*messages.ChangeQuotaReply, error) {
+func (g *fakeGateway) ChangeQuota(
+	_ context.Context, tenant string, limitBytes *int64,
+) (*messages.ChangeQuotaReply, error) {
 	if err := g.note("change quota"); err != nil {
 		return nil, err
 	}
@@ -63,7 +65,9 @@ func (g *fakeGateway) VerifyQuotas(context.Context) (*messages.VerifyQuotasReply
 	r := &messages.VerifyQuotasReply{Tenants: uint64(len(g.quotas)), Files: 7, Applied: 99}
 	for _, q := range g.quotas {
 		if q.UsedBytes < 0 {
-			r.Differences = append(r.Differences, &messages.UsageDifference{Tenant: q.Tenant, CountedBytes: q.UsedBytes, FoundBytes: 5, CountedFiles: 1, FoundFiles: 2})
+			r.Differences = append(r.Differences, &messages.UsageDifference{
+				Tenant: q.Tenant, CountedBytes: q.UsedBytes, FoundBytes: 5, CountedFiles: 1, FoundFiles: 2,
+			})
 		}
 	}
 	return r, nil

@@ -17,7 +17,8 @@ func TestQuotas_AreListedAPageAtATime(t *testing.T) {
 	w := inMemory(t, Config{})
 	doc, _ := readDocument(t)
 	w.gw.quotas = map[string]*messages.QuotaInfo{
-		"a": {Tenant: "a", Limited: true, LimitBytes: 100, UsedBytes: 120, ReservedBytes: 7, Files: 3, FullUnixMs: 1772600767000},
+		"a": {Tenant: "a", Limited: true, LimitBytes: 100, UsedBytes: 120, ReservedBytes: 7, Files: 3,
+			FullUnixMs: 1772600767000},
 		"b": {Tenant: "b", UsedBytes: 5, Files: 1},
 		"c": {Tenant: "c", Limited: true, LimitBytes: 0},
 	}
@@ -29,19 +30,23 @@ func TestQuotas_AreListedAPageAtATime(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal(r.body, &page))
 	require.Len(t, page.Quotas, 2)
-	assert.JSONEq(t, `{"tenant":"a","limit_bytes":100,"used_bytes":120,"reserved_bytes":7,"over_quota":true,"files":3,"forecast_full_at":"2026-03-04T05:06:07.000Z"}`, string(page.Quotas[0]))
-	assert.JSONEq(t, `{"tenant":"b","limit_bytes":null,"used_bytes":5,"reserved_bytes":0,"over_quota":false,"files":1,"forecast_full_at":null}`, string(page.Quotas[1]))
+	assert.JSONEq(t, `{"tenant":"a","limit_bytes":100,"used_bytes":120,"reserved_bytes":7,"over_quota":true,`+
+		`"files":3,"forecast_full_at":"2026-03-04T05:06:07.000Z"}`, string(page.Quotas[0]))
+	assert.JSONEq(t, `{"tenant":"b","limit_bytes":null,"used_bytes":5,"reserved_bytes":0,"over_quota":false,`+
+		`"files":1,"forecast_full_at":null}`, string(page.Quotas[1]))
 	assertDescribed(t, doc, "QuotaList", r.body)
 	assertDescribed(t, doc, "Quota", page.Quotas[0])
 
 	r = w.do("GET", storageURL+"/quotas?limit=2&cursor="+page.NextCursor, nil)
-	assert.JSONEq(t, `{"quotas":[{"tenant":"c","limit_bytes":0,"used_bytes":0,"reserved_bytes":0,"over_quota":false,"files":0,"forecast_full_at":null}],"next_cursor":""}`, string(r.body))
+	assert.JSONEq(t, `{"quotas":[{"tenant":"c","limit_bytes":0,"used_bytes":0,"reserved_bytes":0,"over_quota":false,`+
+		`"files":0,"forecast_full_at":null}],"next_cursor":""}`, string(r.body))
 	r = w.do("GET", storageURL+"/quotas?tenant=b", nil)
 	assert.Contains(t, string(r.body), `"tenant":"b"`)
 	assert.NotContains(t, string(r.body), `"tenant":"a"`)
 
 	for query, want := range map[string]string{
-		"tenant=B!": "tenant", "limit=0": "1 to 1000", "limit=1001": "1 to 1000", "cursor=zzz": "cursor", "tenants=a": `did you mean \"tenant\"`,
+		"tenant=B!": "tenant", "limit=0": "1 to 1000", "limit=1001": "1 to 1000", "cursor=zzz": "cursor",
+		"tenants=a": `did you mean \"tenant\"`,
 	} {
 		assert.Contains(t, string(w.do("GET", storageURL+"/quotas?"+query, nil).body), want, query)
 	}
@@ -85,7 +90,8 @@ func TestQuotas_VerifyReportsDifferences(t *testing.T) {
 	assertDescribed(t, doc, "QuotaVerification", r.body)
 	w.gw.quotas["a"].UsedBytes = -1
 	r = w.do("POST", storageURL+"/quotas/verify", nil)
-	assert.JSONEq(t, `{"ok":false,"tenants":1,"files":7,"applied":99,"differences":[{"tenant":"a","counted_bytes":-1,"found_bytes":5,"counted_files":1,"found_files":2}]}`, string(r.body))
+	assert.JSONEq(t, `{"ok":false,"tenants":1,"files":7,"applied":99,"differences":[{"tenant":"a","counted_bytes":-1,`+
+		`"found_bytes":5,"counted_files":1,"found_files":2}]}`, string(r.body))
 	w.gw.notReady = "no master"
 	wantError(t, w.do("POST", storageURL+"/quotas/verify", nil), 503, "no_master")
 }
@@ -93,9 +99,12 @@ func TestQuotas_VerifyReportsDifferences(t *testing.T) {
 func TestPut_OverTheLimitIs507WithEveryFigure(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.onPut = func(_ context.Context, _ *model.PutRequest) (*messages.PutReply, error) {
-		return nil, model.Errorf(model.CodeQuotaExceeded, "reserve", "full").With("tenant", "a").With("limit_bytes", "10").
-			With("used_bytes", "4").With("reserved_bytes", "3").With("asked_bytes", "5")
+		return nil,
+			model.Errorf(model.CodeQuotaExceeded, "reserve", "full").With("tenant", "a").With("limit_bytes", "10").
+				With("used_bytes", "4").With("reserved_bytes", "3").With("asked_bytes", "5")
 	}
 	e := wantError(t, w.do("PUT", fileURL+"/a", strings.NewReader("12345")), 507, "quota_exceeded")
-	assert.Equal(t, map[string]string{"tenant": "a", "limit_bytes": "10", "used_bytes": "4", "reserved_bytes": "3", "asked_bytes": "5"}, e.Error.Details)
+	assert.Equal(t, map[string]string{
+		"tenant": "a", "limit_bytes": "10", "used_bytes": "4", "reserved_bytes": "3", "asked_bytes": "5",
+	}, e.Error.Details)
 }

@@ -42,7 +42,8 @@ func parseRange(value []byte, size int64) ([]span, error) {
 			continue
 		}
 		if count++; count > maxRanges {
-			return nil, model.Errorf(model.CodeInvalidArgument, "read range", "the Range header has more than %d ranges", maxRanges)
+			return nil, model.Errorf(model.CodeInvalidArgument, "read range",
+				"the Range header has more than %d ranges", maxRanges)
 		}
 		s, within, ok := parseRangeSpec(spec, size)
 		if !ok {
@@ -59,7 +60,8 @@ func parseRange(value []byte, size int64) ([]span, error) {
 		return nil, nil
 	case len(spans) == 0:
 		return nil, model.Errorf(model.CodeRangeNotSatisfiable, "read range",
-			"no byte of the range is within the file, which has %d", size).With("size_bytes", strconv.FormatInt(size, 10))
+			"no byte of the range is within the file, which has %d", size).
+			With("size_bytes", strconv.FormatInt(size, 10))
 	}
 	return coalesce(spans), nil
 }

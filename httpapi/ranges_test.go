@@ -136,7 +136,10 @@ func TestRange_AgreesWithServeContentWhereRangesDoNotOverlap(t *testing.T) {
 				specs = []string{fmt.Sprintf("-%d", 1+random.IntN(size+5))}
 			}
 			header := "bytes=" + strings.Join(specs, ",")
-			ifRange := []string{"", tag, `"other"`, "W/" + tag, w.gw.now.Format(http.TimeFormat), w.gw.now.Add(time.Hour).Format(http.TimeFormat)}[random.IntN(6)]
+			ifRange := []string{
+				"", tag, `"other"`, "W/" + tag, w.gw.now.Format(http.TimeFormat),
+				w.gw.now.Add(time.Hour).Format(http.TimeFormat),
+			}[random.IntN(6)]
 
 			rec := httptest.NewRecorder()
 			req := httptest.NewRequest("GET", "/f", nil)
@@ -156,7 +159,8 @@ func TestRange_AgreesWithServeContentWhereRangesDoNotOverlap(t *testing.T) {
 			require.Equal(t, rec.Code, got.status, what)
 			require.Equal(t, int64(len(got.body)), got.length, what)
 			if rec.Code != 416 { // whose body is ours
-				require.Equal(t, ranged(t, rec.Code, rec.Header(), rec.Body.Bytes()), ranged(t, got.status, got.header, got.body), what)
+				require.Equal(t, ranged(t, rec.Code, rec.Header(), rec.Body.Bytes()),
+					ranged(t, got.status, got.header, got.body), what)
 			} else {
 				require.Equal(t, fmt.Sprintf("bytes */%d", size), got.header.Get("Content-Range"), what)
 			}

@@ -173,7 +173,8 @@ func (c *call) answerReceipt(path string, reply *messages.PutReply) error {
 }
 
 func receiptOf(path string, reply *messages.PutReply) receipt {
-	return receipt{path: path, row: reply.Row, volumes: reply.Volumes, factor: reply.ReplicationFactor, wanted: reply.CopiesWanted, placement: reply.Placement,
+	return receipt{path: path, row: reply.Row, volumes: reply.Volumes, factor: reply.ReplicationFactor,
+		wanted: reply.CopiesWanted, placement: reply.Placement,
 		epoch: model.Epoch{Generation: reply.EpochGeneration, Term: reply.EpochTerm}}
 }
 

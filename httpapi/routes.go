@@ -73,7 +73,8 @@ func storageRoutes() []declaration {
 		{"DELETE", "/cluster/workers/{id}/drain", needManage, (*call).cancelDrain, nil},
 		{"POST", "/cluster/rebalance", needManage, (*call).startRebalance, json},
 		{"GET", "/cluster/rebalance", needWatch, (*call).listRebalances, nil},
-		{"POST", "/cluster/scrub", needManage, startJob(func(limit uint64) messages.Headed { return &messages.StartScrub{BytesPerSecond: limit} }), json},
+		{"POST", "/cluster/scrub", needManage,
+			startJob(func(limit uint64) messages.Headed { return &messages.StartScrub{BytesPerSecond: limit} }), json},
 		{"GET", "/cluster/jobs", needWatch, (*call).listJobs, nil},
 		{"GET", "/cluster/jobs/{id}", needWatch, (*call).showJob, nil},
 		{"POST", "/cluster/jobs/{id}/pause", needManage, (*call).pauseJob, nil},
@@ -165,7 +166,9 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 
 // stray returns the route for unmatched requests.
 func (s *Server) stray(serve func(*call) error) *route {
-	return &route{method: "any", pattern: "unknown", serve: serve, metrics: s.met.route("unknown", "any"), needs: needToken}
+	return &route{
+		method: "any", pattern: "unknown", serve: serve, metrics: s.met.route("unknown", "any"), needs: needToken,
+	}
 }
 
 // plainPattern writes {path:*} as {path}, as metrics and the OpenAPI document do.
@@ -202,7 +205,8 @@ func noRoute(c *call) error {
 		return errNoPath()
 	}
 	return model.Errorf(model.CodeNotFound, "route request",
-		"there is nothing at %q; files are under %s, and /openapi.json lists the rest", clip(string(c.path)), filesPrefix)
+		"there is nothing at %q; files are under %s, and /openapi.json lists the rest",
+		clip(string(c.path)), filesPrefix)
 }
 
 // wrongMethod answers for a path that is taken by other methods. The router's
@@ -220,7 +224,8 @@ func wrongMethod(c *call) error {
 	}
 	allow := strings.Join(methods, ", ")
 	c.ctx.Response.Header.Set("Allow", allow)
-	return model.Errorf(model.CodeMethodNotAllowed, "route request", "the method %s is not allowed here; allowed are %s",
+	return model.Errorf(model.CodeMethodNotAllowed, "route request",
+		"the method %s is not allowed here; allowed are %s",
 		clip(string(c.ctx.Method())), allow)
 }
 

@@ -20,11 +20,14 @@ import (
 // the same names.
 var (
 	answers = []any{
-		api.Error{}, api.ErrorBody{}, api.Receipt{}, api.Listing{}, api.Moved{}, api.Retiered{}, api.BatchAnswer{}, api.BatchItem{}, api.BatchEnded{},
-		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{}, api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
+		api.Error{}, api.ErrorBody{}, api.Receipt{}, api.Listing{}, api.Moved{}, api.Retiered{}, api.BatchAnswer{},
+		api.BatchItem{}, api.BatchEnded{},
+		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{},
+		api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
 		api.Warning{}, api.Event{}, api.EventList{}, api.Identity{},
 		api.History{}, api.HistoryPoint{}, api.Traffic{}, api.RequestRates{},
-		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{}, api.PlacedVolume{},
+		api.Replication{}, api.AffectedFile{}, api.AffectedFileList{}, api.Explanation{}, api.PlacementTerms{},
+		api.PlacedVolume{},
 		api.TierInfo{}, api.TierList{}, api.Quota{}, api.QuotaList{}, api.QuotaVerification{}, api.License{},
 		api.VersionListing{}, api.VersioningRules{}, api.Founding{},
 		api.Upload{}, api.UploadPart{}, api.UploadList{}, api.FileDetails{}, api.FileDetailsList{},
@@ -32,8 +35,10 @@ var (
 		api.LinkFile{}, api.LinkFileList{},
 	}
 	requests = []any{
-		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{}, api.RebalanceRequest{}, api.JobRequest{},
-		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.Rollback{}, api.LinkRequest{}, api.LinkChange{},
+		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{},
+		api.RebalanceRequest{}, api.JobRequest{},
+		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.Rollback{}, api.LinkRequest{},
+		api.LinkChange{},
 		api.UploadCompletion{}, api.BatchRange{}, api.BatchStat{},
 		api.Config{}, // the schema is that of the change, too, in which every setting may be left out
 	}
@@ -67,7 +72,8 @@ func TestOpenAPI_HasTheFieldsOfTheGoTypes(t *testing.T) {
 	}
 	for name, s := range c.schemas {
 		assert.True(t, compared[name] || s.Properties == nil,
-			"the schema %s of openapi.json is compared with no Go type: add the type to httpapi/api and to the lists of this test", name)
+			"the schema %s of openapi.json is compared with no Go type: add the type to httpapi/api and to the lists "+
+				"of this test", name)
 	}
 }
 
@@ -89,7 +95,9 @@ func TestOpenAPI_EveryJSONBodyHasANamedSchema(t *testing.T) {
 			o.Responses["the request"] = o.RequestBody
 			for where, b := range o.Responses {
 				for _, content := range b.Content {
-					assert.Nil(t, content.Schema.Properties, "%s %s, %s: give the schema a name below components/schemas and refer to it, so that it is compared with its type in httpapi/api",
+					assert.Nil(t, content.Schema.Properties, "%s %s, %s: "+
+						"give the schema a name below components/schemas and refer to it, so that it is compared "+
+						"with its type in httpapi/api",
 						method, path, where)
 				}
 			}
@@ -156,11 +164,13 @@ func (c *comparison) value(where string, goType reflect.Type, s *schema) {
 	}
 	want := kindOf(goType)
 	if kinds, several := s.Type.([]any); s.Type != want && !(several && slices.Contains(kinds, any(want))) {
-		c.differ(where, "the Go type is %s, which is %q in JSON, and the schema says %v: bring httpapi/api and openapi.json in line", goType, want, s.Type)
+		c.differ(where, "the Go type is %s, which is %q in JSON, and the schema says %v: "+
+			"bring httpapi/api and openapi.json in line", goType, want, s.Type)
 		return
 	}
 	if isTime := goType == reflect.TypeFor[api.Timestamp](); isTime != (s.Format == "date-time") {
-		c.differ(where, "a moment is an api.Timestamp in Go and has \"format\": \"date-time\" in openapi.json; here only one of them is so")
+		c.differ(where, "a moment is an api.Timestamp in Go and has \"format\": \"date-time\" in openapi.json; "+
+			"here only one of them is so")
 	}
 	switch {
 	case goType.Kind() == reflect.Struct:
@@ -208,14 +218,18 @@ func (c *comparison) fields(where string, goType reflect.Type, s *schema) {
 		property := s.Properties[name]
 		delete(missing, name)
 		if property == nil {
-			c.differ(at, "api.%s has this field and openapi.json does not: add it to the properties there, with a description", goType.Name())
+			c.differ(at,
+				"api.%s has this field and openapi.json does not: add it to the properties there, with a description",
+				goType.Name())
 			continue
 		}
 		c.presence(at, f.Type, omits != "", slices.Contains(s.Required, name), property)
 		c.value(at, f.Type, property)
 	}
 	for _, name := range slices.Sorted(maps.Keys(missing)) {
-		c.differ(where+"."+name, "openapi.json has this field and api.%s does not: add it to the struct in httpapi/api, with a comment", goType.Name())
+		c.differ(where+"."+name,
+			"openapi.json has this field and api.%s does not: add it to the struct in httpapi/api, with a comment",
+			goType.Name())
 	}
 }
 
@@ -225,11 +239,14 @@ func (c *comparison) presence(at string, goType reflect.Type, omits, required bo
 	null := goType.Kind() == reflect.Pointer && !omits
 	switch {
 	case required && omits:
-		c.differ(at, "openapi.json requires it, and in Go it is left out when it is empty: take omitempty away, or the name out of \"required\"")
+		c.differ(at, "openapi.json requires it, and in Go it is left out when it is empty: take omitempty away, "+
+			"or the name out of \"required\"")
 	case !required && !omits && !c.request:
-		c.differ(at, "in Go it is always there: add the name to \"required\" in openapi.json, or omitempty to the field")
+		c.differ(at,
+			"in Go it is always there: add the name to \"required\" in openapi.json, or omitempty to the field")
 	case null && !nullable:
-		c.differ(at, "it is a pointer in Go, so it can be null: add \"null\" to its type in openapi.json, or take the pointer away")
+		c.differ(at, "it is a pointer in Go, so it can be null: add \"null\" to its type in openapi.json, "+
+			"or take the pointer away")
 	case nullable && !null && !c.request && goType.Kind() != reflect.Map && goType.Kind() != reflect.Slice:
 		c.differ(at, "it can be null in openapi.json: make it a pointer in Go, and say in its comment when it is null")
 	}
@@ -242,12 +259,18 @@ func TestAnswers_WrittenByHandAreThoseOfTheGoTypes(t *testing.T) {
 	assertForm[api.Receipt](t, receipt)
 	assertForm[api.Listing](t, w.do("GET", fileURL, nil).body)
 	assertForm[api.Error](t, w.get("/gone").body)
-	assertForm[api.Moved](t, w.do("POST", "http://tiercel/api/v1/storage/move", strings.NewReader(`{"from":"/a","to":"/b"}`)).body)
+	assertForm[api.Moved](t,
+		w.do("POST", "http://tiercel/api/v1/storage/move", strings.NewReader(`{"from":"/a","to":"/b"}`)).body)
 	w.gw.onRetier = func(*model.RetierRequest) (*model.RetierResult, error) {
-		return &model.RetierResult{Moved: 2, Unchanged: 1, Bytes: 30, Next: "/a/z", Failed: []model.RetierFailure{{Path: "/b", Err: model.Errorf(model.CodeClusterFull, "retier", "no room")}}}, nil
+		return &model.RetierResult{
+			Moved: 2, Unchanged: 1, Bytes: 30, Next: "/a/z",
+			Failed: []model.RetierFailure{{Path: "/b", Err: model.Errorf(model.CodeClusterFull, "retier", "no room")}},
+		}, nil
 	}
-	assertForm[api.Retiered](t, w.do("POST", "http://tiercel/api/v1/storage/retier", strings.NewReader(`{"path":"/b","tier":2}`)).body)
-	assertForm[api.BatchAnswer](t, w.do("POST", batchURL, strings.NewReader(lineOf("/c", "x")+"{}"), "Content-Type: "+typeNDJSON).body)
+	assertForm[api.Retiered](t,
+		w.do("POST", "http://tiercel/api/v1/storage/retier", strings.NewReader(`{"path":"/b","tier":2}`)).body)
+	assertForm[api.BatchAnswer](t,
+		w.do("POST", batchURL, strings.NewReader(lineOf("/c", "x")+"{}"), "Content-Type: "+typeNDJSON).body)
 	config, err := json.Marshal(configTree(fakeCluster().Settings))
 	require.NoError(t, err)
 	assertForm[api.Config](t, config)

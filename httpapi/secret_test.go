@@ -24,14 +24,19 @@ import (
 func overTLS(t *testing.T, cfg Config) (w *world, plain func() (net.Conn, error)) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"tiercel"}}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		DNSNames: []string{"tiercel"},
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	require.NoError(t, err)
 	cert, err := x509.ParseCertificate(der)
 	require.NoError(t, err)
 	roots := x509.NewCertPool()
 	roots.AddCert(cert)
-	cfg.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, MinVersion: tls.VersionTLS12}
+	cfg.TLS = &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, MinVersion: tls.VersionTLS12,
+	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	plain = func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
@@ -41,7 +46,9 @@ func overTLS(t *testing.T, cfg Config) (w *world, plain func() (net.Conn, error)
 			return nil, err
 		}
 		// Small, so that how fast it is read is how fast it can be sent.
-		return tls.Client(c, &tls.Config{RootCAs: roots, ServerName: "tiercel", MinVersion: tls.VersionTLS12}), c.(*net.TCPConn).SetReadBuffer(64 << 10)
+		return tls.Client(c, &tls.Config{
+			RootCAs: roots, ServerName: "tiercel", MinVersion: tls.VersionTLS12,
+		}), c.(*net.TCPConn).SetReadBuffer(64 << 10)
 	}
 	return serve(t, cfg, ln, secret), plain
 }
@@ -100,7 +107,9 @@ func TestTLS_ASlowClientThatMakesProgressIsServedAndAStalledOneCut(t *testing.T)
 		return nil
 	})
 
-	require.Eventually(t, func() bool { return valueOf(other.server.met.cutResponses) == 1 }, longEnough, 5*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return valueOf(other.server.met.cutResponses) == 1
+	}, longEnough, 5*time.Millisecond)
 	cut, _ := io.Copy(io.Discard, stalled) // ends in the middle of a record
 	assert.Less(t, cut, int64(len(content)))
 }

@@ -192,7 +192,9 @@ func (s *Server) expect(ctx *fasthttp.RequestCtx) (status int) {
 
 // refusedConnection is the whole answer to a connection beyond the limits.
 func (s *Server) refusedConnection() []byte {
-	e := &model.Error{Code: model.CodeOverloaded, Message: "too many connections are open; close some, or try again later"}
+	e := &model.Error{
+		Code: model.CodeOverloaded, Message: "too many connections are open; close some, or try again later",
+	}
 	return s.wholeAnswer("429 Too Many Requests\r\nRetry-After: "+retryAfterSeconds(e), e)
 }
 

@@ -51,7 +51,9 @@ func withoutEffect(s *messages.Settings, info *messages.LicenseInfo) (out []api.
 	for _, f := range settings.All() {
 		for _, has := range info.GetFeatures() {
 			if f.Feature == has.Name && f.Of(s) == true && !has.Granted {
-				out = append(out, api.IdleSetting{Key: f.Key, Feature: f.Feature, Level: has.Level, Current: info.Level})
+				out = append(out, api.IdleSetting{
+					Key: f.Key, Feature: f.Feature, Level: has.Level, Current: info.Level,
+				})
 			}
 		}
 	}
@@ -173,11 +175,13 @@ func judgeSettings(p *problems, s *messages.Settings) {
 		}
 		return false
 	}
-	if sum := s.WeightFree + s.WeightDisk + s.WeightLoad + s.WeightLatency; !wrong("placement") && math.Abs(sum-1) > 0.001 {
+	if sum := s.WeightFree + s.WeightDisk + s.WeightLoad + s.WeightLatency; !wrong("placement") &&
+		math.Abs(sum-1) > 0.001 {
 		p.add("placement.weights", "the weights sum to %.3f; they must sum to 1", sum)
 	}
 	if !wrong("disk") && (s.WarnUsedShare > s.FullUsedShare || s.FullUsedShare > s.ReadOnlyUsedShare) {
-		p.add("disk", "warn_used_share %g, full_used_share %g and read_only_used_share %g must ascend", s.WarnUsedShare, s.FullUsedShare, s.ReadOnlyUsedShare)
+		p.add("disk", "warn_used_share %g, full_used_share %g and read_only_used_share %g must ascend", s.WarnUsedShare,
+			s.FullUsedShare, s.ReadOnlyUsedShare)
 	}
 }
 
@@ -229,7 +233,8 @@ func (c *call) changeConfig() error {
 	}
 	old := status.GetCluster().GetSettings()
 	if !whichever && want != old.GetVersion() {
-		return model.Errorf(model.CodePreconditionFailed, "change the configuration", "the configuration is at version %d, not %d; read it again and repeat the change", old.GetVersion(), want).
+		return model.Errorf(model.CodePreconditionFailed, "change the configuration",
+			"the configuration is at version %d, not %d; read it again and repeat the change", old.GetVersion(), want).
 			With("version", strconv.FormatUint(old.GetVersion(), 10))
 	}
 	s, given, err := decodePatch(body, old)
@@ -254,7 +259,8 @@ func (c *call) changeConfig() error {
 func (c *call) clusterToChange(ctx context.Context) (*messages.ClusterStatusReply, error) {
 	status, err := c.s.gw.Cluster(ctx)
 	if err == nil && status.Unchecked {
-		err = model.Errorf(model.CodeNoMaster, "change the cluster", "there is no master, so the present settings are not known; nothing was changed, try again")
+		err = model.Errorf(model.CodeNoMaster, "change the cluster",
+			"there is no master, so the present settings are not known; nothing was changed, try again")
 	}
 	return status, err
 }
@@ -270,7 +276,8 @@ func readConfigVersion(value []byte) (version uint64, whichever bool, err error)
 	}
 	version, err = strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, false, badTag("send If-Match with the version that GET %s/cluster/config shows, or * for whichever it is", basePath)
+		return 0, false, badTag(
+			"send If-Match with the version that GET %s/cluster/config shows, or * for whichever it is", basePath)
 	}
 	return version, false, nil
 }

@@ -74,7 +74,8 @@ func (f *source) resolve(ctx context.Context) error {
 		sum += e.BodyBytes
 	}
 	if sum != f.row.SizeBytes {
-		return model.Errorf(model.CodeCorrupt, "get", "the extents of the file hold %d bytes and its row says %d", sum, f.row.SizeBytes)
+		return model.Errorf(model.CodeCorrupt, "get",
+			"the extents of the file hold %d bytes and its row says %d", sum, f.row.SizeBytes)
 	}
 	f.extents, f.at, f.start = extents, 0, 0
 	return nil
@@ -100,7 +101,8 @@ func (f *source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 		return dst, err
 	}
 	if got := int64(len(out) - before); got != end-from {
-		return dst, model.Errorf(model.CodeInternal, "get", "an extent read gave %d bytes in place of %d", got, end-from)
+		return dst, model.Errorf(model.CodeInternal, "get",
+			"an extent read gave %d bytes in place of %d", got, end-from)
 	}
 	return out, nil
 }

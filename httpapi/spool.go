@@ -36,7 +36,9 @@ type spool struct {
 }
 
 func (s *Server) newSpool(part credit.Part) *spool {
-	sp := &spool{dir: s.cfg.SpoolDir, memory: share{of: &s.batches, part: part}, disk: share{of: &s.spooled, part: part}}
+	sp := &spool{
+		dir: s.cfg.SpoolDir, memory: share{of: &s.batches, part: part}, disk: share{of: &s.spooled, part: part},
+	}
 	sp.start.memory = &sp.memory
 	return sp
 }
@@ -97,7 +99,8 @@ func (s *spool) fail(err error) {
 		return
 	}
 	if s.lost = err; !errors.As(err, &coded) {
-		s.lost = model.Errorf(model.CodeUnavailable, "keep answer", "the answer has become too long for memory, and cannot be kept on disk: %w", err)
+		s.lost = model.Errorf(model.CodeUnavailable, "keep answer",
+			"the answer has become too long for memory, and cannot be kept on disk: %w", err)
 	}
 }
 

@@ -84,7 +84,9 @@ func newStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 	a.Unchecked = r.Unchecked
 	if cluster != nil {
 		a.Replication = debtOfRows(r)
-		a.StormBrake = &api.StormBrake{Engaged: cluster.Brake.GetEngaged(), WouldMoveBytes: int64(cluster.Brake.GetWouldMoveBytes())}
+		a.StormBrake = &api.StormBrake{
+			Engaged: cluster.Brake.GetEngaged(), WouldMoveBytes: int64(cluster.Brake.GetWouldMoveBytes()),
+		}
 		if reason := cluster.Brake.GetReason(); reason != "" && cluster.Brake.Engaged {
 			a.StormBrake.Reason = &reason
 		}
@@ -111,7 +113,9 @@ func masterOf(r *messages.ClusterStatusReply) *api.StatusMaster {
 // workersOf counts workers by their logged states; those that left do not count.
 func workersOf(r *messages.ClusterStatusReply) *api.StatusWorkers {
 	var healthy, degraded, unreachable, decommissioned int
-	w := &api.StatusWorkers{Healthy: &healthy, Degraded: &degraded, Unreachable: &unreachable, Decommissioned: &decommissioned}
+	w := &api.StatusWorkers{
+		Healthy: &healthy, Degraded: &degraded, Unreachable: &unreachable, Decommissioned: &decommissioned,
+	}
 	for _, row := range r.Workers {
 		switch row.State {
 		case messages.WorkerState_LEFT:

@@ -11,7 +11,9 @@ import (
 )
 
 func TestStatus_CallsNoWorkerHealthyWithoutAMaster(t *testing.T) {
-	a := newStatus(&messages.ClusterStatusReply{State: "no_master", Workers: []*messages.WorkerRow{{}, {Draining: true}}})
+	a := newStatus(&messages.ClusterStatusReply{
+		State: "no_master", Workers: []*messages.WorkerRow{{}, {Draining: true}},
+	})
 	assert.Equal(t, &api.StatusWorkers{Total: 2, Draining: 1}, a.Workers)
 }
 

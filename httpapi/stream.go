@@ -209,7 +209,8 @@ func layOutParts(spans []span, contentType string, size int64) (segments []segme
 	}
 	open := "--"
 	for _, s := range spans {
-		head := fmt.Sprintf("%s%s\r\nContent-Type: %s\r\nContent-Range: %s\r\n\r\n", open, boundary, contentType, rangeOf(s, size))
+		head := fmt.Sprintf("%s%s\r\nContent-Type: %s\r\nContent-Range: %s\r\n\r\n", open, boundary, contentType,
+			rangeOf(s, size))
 		segments = append(segments, segment{head: []byte(head), span: s})
 		open = "\r\n--"
 	}
@@ -219,5 +220,6 @@ func layOutParts(spans []span, contentType string, size int64) (segments []segme
 
 // rangeOf is the value of Content-Range for s.
 func rangeOf(s span, size int64) string {
-	return "bytes " + strconv.FormatInt(s.from, 10) + "-" + strconv.FormatInt(s.to-1, 10) + "/" + strconv.FormatInt(size, 10)
+	return "bytes " + strconv.FormatInt(s.from, 10) + "-" + strconv.FormatInt(s.to-1, 10) + "/" +
+		strconv.FormatInt(size, 10)
 }

@@ -74,7 +74,9 @@ func TestStream_ThatFailsBeforeTheHeaderIsAnError(t *testing.T) {
 		w.gw.onRead = nil
 		assert.Len(t, w.get("/f").body, size)
 	}
-	assert.Eventually(t, func() bool { return w.server.streams.Load() == 0 && w.server.inFlight.Load() == 0 }, longEnough, time.Millisecond)
+	assert.Eventually(t, func() bool {
+		return w.server.streams.Load() == 0 && w.server.inFlight.Load() == 0
+	}, longEnough, time.Millisecond)
 }
 
 func TestGet_FollowsAVersionWhoseExtentsWereMoved(t *testing.T) {

@@ -36,7 +36,8 @@ func splitTarget(target []byte) (path, query []byte, err error) {
 // (docs/api.md "Paths"), slashes too, and checked afterwards, so escapes cannot bypass the check.
 func decodePath(raw []byte, check func(string) error) (string, error) {
 	if len(raw) > 3*model.MaxStoredPathBytes {
-		return "", badTarget("the path has %d bytes as written; at most %d are allowed once decoded", len(raw), model.MaxPathBytes)
+		return "", badTarget("the path has %d bytes as written; at most %d are allowed once decoded", len(raw),
+			model.MaxPathBytes)
 	}
 	var buf [model.MaxPathBytes]byte
 	out := buf[:0]

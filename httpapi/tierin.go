@@ -81,13 +81,15 @@ func judgeTier(p *problems, row *messages.TierRow, cluster *messages.ClusterRow)
 		}{{"prefixes", row.Prefixes, other.Prefixes}, {"suffixes", row.Suffixes, other.Suffixes}} {
 			for _, pattern := range claim.mine {
 				if slices.Contains(claim.other, pattern) {
-					p.add(claim.field, "%q belongs to tier %d (%s); take it away there first", clip(pattern), other.Tier, model.Tier(other.Tier).Name())
+					p.add(claim.field, "%q belongs to tier %d (%s); take it away there first", clip(pattern),
+						other.Tier, model.Tier(other.Tier).Name())
 				}
 			}
 		}
 	}
 	if total += len(row.Prefixes) + len(row.Suffixes); total > maxTierPatterns {
-		p.add("prefixes", "the tiers would have %d prefixes and suffixes together; at most %d are allowed", total, maxTierPatterns)
+		p.add("prefixes",
+			"the tiers would have %d prefixes and suffixes together; at most %d are allowed", total, maxTierPatterns)
 	}
 }
 

@@ -23,12 +23,17 @@ func newTier(status *messages.ClusterStatusReply, tier model.Tier) api.TierInfo 
 	}
 	a.Replication, a.Consistency = replicationOf(tier, copies)
 	if a.DiskPreference == "" {
-		a.DiskPreference = map[model.Tier]string{model.TierCritical: "ssd", model.TierImportant: "any", model.TierRebuildable: "hdd"}[tier]
+		a.DiskPreference = map[model.Tier]string{
+			model.TierCritical: "ssd", model.TierImportant: "any", model.TierRebuildable: "hdd",
+		}[tier]
 	}
 	for _, f := range []struct {
 		name  string
 		unset bool
-	}{{"copies", row.GetCopies() == 0}, {"min_copies", row.GetMinCopies() == 0}, {"disk_preference", row.GetDiskPreference() == ""}} {
+	}{
+		{"copies", row.GetCopies() == 0}, {"min_copies", row.GetMinCopies() == 0},
+		{"disk_preference", row.GetDiskPreference() == ""},
+	} {
 		if f.unset {
 			a.Defaults = append(a.Defaults, f.name)
 		}
@@ -40,8 +45,12 @@ func newTier(status *messages.ClusterStatusReply, tier model.Tier) api.TierInfo 
 // every copy is durable; eventual, the primary is and followers catch up; best_effort,
 // the primary has it.
 func replicationOf(tier model.Tier, copies uint32) (replication, consistency string) {
-	replication = map[model.Tier]string{model.TierCritical: "sync", model.TierImportant: "async", model.TierRebuildable: "async"}[tier]
-	consistency = map[model.Tier]string{model.TierCritical: "strong", model.TierImportant: "eventual", model.TierRebuildable: "best_effort"}[tier]
+	replication = map[model.Tier]string{
+		model.TierCritical: "sync", model.TierImportant: "async", model.TierRebuildable: "async",
+	}[tier]
+	consistency = map[model.Tier]string{
+		model.TierCritical: "strong", model.TierImportant: "eventual", model.TierRebuildable: "best_effort",
+	}[tier]
 	if copies < 2 {
 		replication = "none"
 	}
@@ -92,7 +101,8 @@ func (c *call) listTiers() error {
 func (c *call) changeTier() error {
 	text, _ := c.ctx.UserValue("id").(string)
 	if text != "1" && text != "2" && text != "3" {
-		return model.Errorf(model.CodeNotFound, "change tier", "there is no tier %q; there are 1 (critical), 2 (important) and 3 (rebuildable)", clip(text))
+		return model.Errorf(model.CodeNotFound, "change tier",
+			"there is no tier %q; there are 1 (critical), 2 (important) and 3 (rebuildable)", clip(text))
 	}
 	tier := model.Tier(text[0] - '0')
 	if _, err := strictQuery(c.query); err != nil {
@@ -112,7 +122,9 @@ func (c *call) changeTier() error {
 	if err != nil {
 		return err
 	}
-	reply, err := ask[*messages.ChangeClusterReply](ctx, c.s.gw, &messages.ChangeTier{Tier: set.Tier, CopiesAsked: set.CopiesAsked, DiskAsked: set.DiskAsked})
+	reply, err := ask[*messages.ChangeClusterReply](ctx, c.s.gw, &messages.ChangeTier{
+		Tier: set.Tier, CopiesAsked: set.CopiesAsked, DiskAsked: set.DiskAsked,
+	})
 	if err != nil {
 		return err
 	}

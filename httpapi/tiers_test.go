@@ -30,7 +30,8 @@ func TestTiers_AreShownWithTheirDefaultsFilledIn(t *testing.T) {
 func TestTierConfig_ReplacesWhatIsGivenAndKeepsTheRest(t *testing.T) {
 	w := inMemory(t, Config{})
 	doc, _ := readDocument(t)
-	r := w.do("PUT", storageURL+"/tiers/3/config", strings.NewReader(`{"copies":1,"min_copies":null,"prefixes":["/tmp/","/cache/"]}`))
+	r := w.do("PUT", storageURL+"/tiers/3/config",
+		strings.NewReader(`{"copies":1,"min_copies":null,"prefixes":["/tmp/","/cache/"]}`))
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, `{"id":3,"name":"rebuildable","replication":"none","copies":1,"consistency":"best_effort","min_copies":1,"disk_preference":"any",
 	 "prefixes":["/tmp/","/cache/"],"suffixes":[],"defaults":["min_copies"],"files":null,"logical_bytes":null,"job_id":"21","warnings":["too few hosts"]}`, string(r.body))
@@ -65,15 +66,21 @@ func TestTierConfig_EveryWayToAskWrongly(t *testing.T) {
 		{"1", `{"copys":3}`, 400, []string{`copys: unknown field; did you mean "copies"?`}},
 		{"1", `{"copies":0}`, 400, []string{"copies: must be a whole number from 1 to 16, not 0"}},
 		{"1", `{"copies":17,"min_copies":"2","prefixes":"/a/","disk_preference":"tape","zzz":1}`, 400, []string{
-			"5 problems, nothing was changed", "copies: must be", "min_copies: must be", `prefixes: must be a list of strings, not "/a/"`, `any, nvme, ssd, hdd, not "tape"`, "zzz: unknown field; known are",
+			"5 problems, nothing was changed", "copies: must be", "min_copies: must be",
+			`prefixes: must be a list of strings, not "/a/"`, `any, nvme, ssd, hdd, not "tape"`,
+			"zzz: unknown field; known are",
 		}},
 		{"1", `{"copies":2,"min_copies":3}`, 400, []string{"min_copies: 3 is more than the 2 copies"}},
 		{"2", `{"min_copies":3}`, 400, []string{"3 is more than the 2 copies that the tier wants"}},
 		{"1", `{"copies":0,"min_copies":3}`, 400, []string{"^copies: must be a whole number from 1 to 16, not 0$"}},
-		{"1", `{"prefixes":["/tmp/","/audit/"]}`, 400, []string{`"/tmp/" belongs to tier 3 (rebuildable)`, `"/audit/" belongs to tier 2 (important)`}},
+		{"1", `{"prefixes":["/tmp/","/audit/"]}`, 400,
+			[]string{`"/tmp/" belongs to tier 3 (rebuildable)`, `"/audit/" belongs to tier 2 (important)`}},
 		{"3", `{"suffixes":[".emm"]}`, 400, []string{`".emm" belongs to tier 1 (critical)`}},
-		{"1", `{"prefixes":["models/","/a/../b","","/x/","/x/",7]}`, 400, []string{`a prefix begins with "/"`, `".." segment`, `"/x/" is given twice`, "must hold strings only, not 7"}},
-		{"1", `{"suffixes":["","a/b","\u0000"]}`, 400, []string{"is not empty", `without "/"`, "no file name can have this suffix"}},
+		{"1", `{"prefixes":["models/","/a/../b","","/x/","/x/",7]}`, 400, []string{
+			`a prefix begins with "/"`, `".." segment`, `"/x/" is given twice`, "must hold strings only, not 7",
+		}},
+		{"1", `{"suffixes":["","a/b","\u0000"]}`, 400,
+			[]string{"is not empty", `without "/"`, "no file name can have this suffix"}},
 		{"1", `{"copies":{}}`, 400, []string{"not an object"}},
 		{"1", `{"copies":1,"copies":2}`, 400, []string{"given twice"}},
 		{"1", ``, 400, []string{"one JSON object"}},
@@ -121,7 +128,8 @@ func TestConfig_OfAClusterWithoutSettingsIsGivenWholeOrNotAtAll(t *testing.T) {
 	w.gw.noSettings = true
 	e := wantError(t, w.do("GET", clusterURL+"/config", nil), 404, "not_found")
 	assert.Contains(t, e.Error.Message, "If-Match: 0")
-	e = wantError(t, w.do("PUT", clusterURL+"/config", strings.NewReader(`{"rebalance":{"spread":0.5}}`), "If-Match: 0"), 400, "invalid_argument")
+	e = wantError(t, w.do("PUT", clusterURL+"/config", strings.NewReader(`{"rebalance":{"spread":0.5}}`),
+		"If-Match: 0"), 400, "invalid_argument")
 	assert.Equal(t, "must be given: this cluster has no settings yet", e.Error.Details["disk.full_used_share"])
 	assert.NotContains(t, e.Error.Details, "rebalance.spread")
 	whole := strings.Replace(configText, `"version":12,`, "", 1)
@@ -132,10 +140,14 @@ func TestConfig_OfAClusterWithoutSettingsIsGivenWholeOrNotAtAll(t *testing.T) {
 func TestConfig_TakesAMergePatch(t *testing.T) {
 	for _, match := range []string{"12", `"12"`, "*"} {
 		w := inMemory(t, Config{})
-		r := w.do("PUT", clusterURL+"/config", strings.NewReader(`{"background_bytes_per_second":1000,"placement":{"weights":{"io_load":0.1,"latency":0.2}},"rebalance":{"automatic":false},"version":12}`), "If-Match: "+match)
+		r := w.do("PUT", clusterURL+"/config",
+			strings.NewReader(`{"background_bytes_per_second":1000,"placement":{"weights":{"io_load":0.1,`+
+				`"latency":0.2}},"rebalance":{"automatic":false},"version":12}`), "If-Match: "+match)
 		require.Equal(t, 200, r.status, "%s", r.body)
-		want := strings.NewReplacer(`"version":12`, `"version":13`, `"background_bytes_per_second":0`, `"background_bytes_per_second":1000`,
-			`"io_load":0.2,"latency":0.1`, `"io_load":0.1,"latency":0.2`, `"automatic":true`, `"automatic":false`, `"node_background_bytes_per_second":1000`, `"node_background_bytes_per_second":0`).Replace(configText)
+		want := strings.NewReplacer(`"version":12`, `"version":13`, `"background_bytes_per_second":0`,
+			`"background_bytes_per_second":1000`,
+			`"io_load":0.2,"latency":0.1`, `"io_load":0.1,"latency":0.2`, `"automatic":true`, `"automatic":false`,
+			`"node_background_bytes_per_second":1000`, `"node_background_bytes_per_second":0`).Replace(configText)
 		assert.JSONEq(t, want, string(r.body))
 		assert.Equal(t, `"13"`, r.header.Get("ETag"))
 	}
@@ -162,7 +174,8 @@ func TestConfig_SaysWhatIsOnAndHasNoEffectByTheLicence(t *testing.T) {
 	w := inMemory(t, Config{})
 	doc, _ := readDocument(t)
 	w.gw.license = standardLicense()
-	const idle = `"without_effect":[{"key":"rebalance.automatic","feature":"auto_rebalancing","level":"enterprise","current_level":"standard"}]`
+	const idle = `"without_effect":[{"key":"rebalance.automatic","feature":"auto_rebalancing","level":"enterprise",` +
+		`"current_level":"standard"}]`
 	want := strings.Replace(configText, "{", "{"+idle+",", 1)
 	r := w.do("GET", clusterURL+"/config", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
@@ -189,19 +202,32 @@ func TestConfig_EveryWayToAskWrongly(t *testing.T) {
 		{"12", `{"version":13}`, 400, []string{"version: is 12; it is counted by the cluster"}},
 		{"12", `{"backgroundbytes_per_second":1}`, 400, []string{`did you mean "background_bytes_per_second"?`}},
 		{"12", `{"disk":{"warn_share":0.5}}`, 400, []string{"disk.warn_share: unknown setting"}},
-		{"12", `{"rebalance.spread":0.5}`, 400, []string{`rebalance.spread: settings are nested; send {"rebalance":{"spread":0.5}}`}},
+		{"12", `{"rebalance.spread":0.5}`, 400,
+			[]string{`rebalance.spread: settings are nested; send {"rebalance":{"spread":0.5}}`}},
 		{"12", `{"placement.weights.latency":"x"}`, 400, []string{`send {"placement":{"weights":{"latency":"x"}}}`}},
-		{"12", `{"placement":{"weights.latency":1}}`, 400, []string{`placement.weights.latency: settings are nested; send {"placement":{"weights":{"latency":1}}}`}},
-		{"12", `{"placement.weights":{"latency":1}}`, 400, []string{`placement.weights: settings are nested; send {"placement":{"weights":{"latency":1}}}`}},
+		{"12", `{"placement":{"weights.latency":1}}`, 400,
+			[]string{`placement.weights.latency: settings are nested; send {"placement":{"weights":{"latency":1}}}`}},
+		{"12", `{"placement.weights":{"latency":1}}`, 400,
+			[]string{`placement.weights: settings are nested; send {"placement":{"weights":{"latency":1}}}`}},
 		{"12", `{"placement.wieghts":{"latency":1}}`, 400, []string{"placement.wieghts: unknown setting"}},
 		{"12", `{"rebalance.spred":0.5}`, 400, []string{`unknown setting; did you mean "rebalance.spread"?`}},
-		{"12", `{"rebalance":{"spread":0}}`, 400, []string{"rebalance.spread: must be more than 0; to turn off automatic rebalancing, set rebalance.automatic to false"}},
-		{"12", `{"placement":{"weights":{"latency":0.5}}}`, 400, []string{"placement.weights: the weights sum to 1.400; they must sum to 1"}},
-		{"12", `{"placement":{"weights":{"latency":1.5}}}`, 400, []string{"placement.weights.latency: must be a number from 0 to 1, not 1.5"}},
+		{"12", `{"rebalance":{"spread":0}}`, 400,
+			[]string{
+				"rebalance.spread: must be more than 0; to turn off automatic rebalancing, set rebalance.automatic " +
+					"to false",
+			}},
+		{"12", `{"placement":{"weights":{"latency":0.5}}}`, 400,
+			[]string{"placement.weights: the weights sum to 1.400; they must sum to 1"}},
+		{"12", `{"placement":{"weights":{"latency":1.5}}}`, 400,
+			[]string{"placement.weights.latency: must be a number from 0 to 1, not 1.5"}},
 		{"12", `{"disk":{"warn_used_share":0.95}}`, 400, []string{"must ascend"}},
-		{"12", `{"placement":1,"disk":null,"rebalance":{"automatic":"yes","spread":null},"scrub_bytes_per_second":-1,"compaction":{"merge_below_bytes":1.5,"dead_share":"x"}}`, 400, []string{
-			"7 problems, nothing was changed", "placement: must be an object, not 1", "disk: must be an object, not null", "rebalance.automatic: must be true or false", "rebalance.spread: cannot be taken away",
-			"scrub_bytes_per_second: must be a whole number", "compaction.merge_below_bytes: must be a whole number", "compaction.dead_share: must be a number from 0 to 1",
+		{"12", `{"placement":1,"disk":null,"rebalance":{"automatic":"yes","spread":null},"scrub_bytes_per_second":-1,` +
+			`"compaction":{"merge_below_bytes":1.5,"dead_share":"x"}}`, 400, []string{
+			"7 problems, nothing was changed", "placement: must be an object, not 1",
+			"disk: must be an object, not null", "rebalance.automatic: must be true or false",
+			"rebalance.spread: cannot be taken away",
+			"scrub_bytes_per_second: must be a whole number", "compaction.merge_below_bytes: must be a whole number",
+			"compaction.dead_share: must be a number from 0 to 1",
 		}},
 		{"12", `{"rebalance":{"spread":{"x":1}}}`, 400, []string{"not an object"}},
 		{"12", `nonsense`, 400, []string{"one JSON object"}},
@@ -223,8 +249,10 @@ func TestConfig_EveryWayToAskWrongly(t *testing.T) {
 
 func FuzzMergePatch(f *testing.F) {
 	for _, s := range []string{
-		`{}`, configText, `{"placement":{"weights":{"io_load":0.1,"latency":0.2}}}`, `{"disk":null}`, `{"rebalance":{"spread":1e-400}}`, `{"version":12.0}`,
-		`{"a.b":{"c":[1,"x",{"y":null}]}}`, `{"placement":{"weights":{"latency":0.1000001}}}`, `{"scrub_bytes_per_second":18446744073709551615}`, `{"\ud800":1}`,
+		`{}`, configText, `{"placement":{"weights":{"io_load":0.1,"latency":0.2}}}`, `{"disk":null}`,
+		`{"rebalance":{"spread":1e-400}}`, `{"version":12.0}`,
+		`{"a.b":{"c":[1,"x",{"y":null}]}}`, `{"placement":{"weights":{"latency":0.1000001}}}`,
+		`{"scrub_bytes_per_second":18446744073709551615}`, `{"\ud800":1}`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -254,7 +282,8 @@ func FuzzMergePatch(f *testing.F) {
 func TestSuggestions_ReachKeysByTheirBranchesAndBeginnings(t *testing.T) {
 	keys := settingKeys()
 	for wrong, want := range map[string]string{
-		"scrub_bytes": "scrub_bytes_per_second", "rebalanc": "rebalance", "placement.weigths": "placement.weights", "spread": "rebalance.spread",
+		"scrub_bytes": "scrub_bytes_per_second", "rebalanc": "rebalance", "placement.weigths": "placement.weights",
+		"spread": "rebalance.spread",
 	} {
 		assert.Equal(t, `; did you mean "`+want+`"?`, suggest(wrong, keys), wrong)
 	}
@@ -271,7 +300,10 @@ func TestRetier_GoesOnBehindTheNextOfTheAnswerBefore(t *testing.T) {
 	retier := func(body string) reply { return w.do("POST", storageURL+"/retier", strings.NewReader(body)) }
 	require.Equal(t, 200, retier(`{"prefix":"/a/","after":"/a/m","tier":2}`).status)
 	assert.Equal(t, []model.RetierRequest{{Tenant: "default", Prefix: "/a/", After: "/a/m", Tier: 2}}, asked)
-	for _, body := range []string{`{"path":"/a","after":"/a","tier":2}`, `{"prefix":"/a/","after":"/b","tier":2}`, `{"prefix":"/a/","after":7,"tier":2}`} {
+	for _, body := range []string{
+		`{"path":"/a","after":"/a","tier":2}`, `{"prefix":"/a/","after":"/b","tier":2}`,
+		`{"prefix":"/a/","after":7,"tier":2}`,
+	} {
 		wantError(t, retier(body), 400, "invalid_argument")
 	}
 }

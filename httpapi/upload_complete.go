@@ -182,7 +182,8 @@ func errPartMissing(number int, why string) error {
 func (m *completion) dropLost(ctx context.Context, parts []*messages.ListedFile, refusal error) error {
 	for i, part := range parts {
 		if strings.HasSuffix(clientError(refusal).Details["volume"], part.Path) {
-			_, err := m.s.gw.Delete(ctx, m.tenant, part.Path, &messages.Conditions{Versions: []uint64{part.Row.Version}})
+			_, err := m.s.gw.Delete(ctx, m.tenant, part.Path,
+				&messages.Conditions{Versions: []uint64{part.Row.Version}})
 			return cmp.Or(err, errPartMissing(i+1, "was lost with its worker"))
 		}
 	}

@@ -88,7 +88,8 @@ func TestUpload_IsNotCompletedWithAGapOrOtherContent(t *testing.T) {
 	for rest, want := range map[string]string{
 		`2`: "part 2 has not arrived", `1,"checksum_crc32c":"mnG7TA=="`: "their checksum_crc32c",
 	} {
-		assert.Contains(t, string(w.do("POST", at, strings.NewReader(`{"path":"/a","size_bytes":`+rest+`}`)).body), want)
+		assert.Contains(t,
+			string(w.do("POST", at, strings.NewReader(`{"path":"/a","size_bytes":`+rest+`}`)).body), want)
 	}
 }
 

@@ -24,7 +24,9 @@ type versioned interface {
 }
 
 // statVersion returns the row of a version. The id 0 means the current one.
-func statVersion(ctx context.Context, gw Gateway, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error) {
+func statVersion(
+	ctx context.Context, gw Gateway, tenant, path string, id uint64, withVolumes bool,
+) (*messages.StatReply, error) {
 	if id == 0 {
 		return statFile(ctx, gw, tenant, path, withVolumes)
 	}
@@ -39,7 +41,8 @@ func versionAsked(query []byte) (uint64, error) {
 		case "version":
 			return parseVersion(p.value)
 		case "at", "versionId": // other parameters are ignored, but these must not get the current version
-			return 0, badQuery("an old version is read with ?version=NUMBER; GET /versions?path=PATH&at=TIME tells the number")
+			return 0, badQuery(
+				"an old version is read with ?version=NUMBER; GET /versions?path=PATH&at=TIME tells the number")
 		}
 	}
 	return 0, err
@@ -60,9 +63,12 @@ func (c *call) deleteVersion(ctx context.Context, tenant, path, version string) 
 		return err
 	}
 	if c.h.ifMatch != nil || c.h.ifUnmodifiedSince != nil {
-		return badQuery("a version never changes, so its delete takes no condition; leave If-Match and If-Unmodified-Since out")
+		return badQuery(
+			"a version never changes, so its delete takes no condition; leave If-Match and If-Unmodified-Since out")
 	}
-	_, err = c.s.gw.ChangeVersion(ctx, &messages.ChangeVersion{Tenant: tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE})
+	_, err = c.s.gw.ChangeVersion(ctx, &messages.ChangeVersion{
+		Tenant: tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE,
+	})
 	c.ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
 	return err
 }
@@ -130,7 +136,8 @@ func (c *call) listVersions() error {
 		return err
 	}
 	out := api.VersionListing{
-		Versions: []api.FileVersion{}, Prefixes: append([]string{}, reply.Prefixes...), At: stampTime(uint64(reply.AtUnixUs)),
+		Versions: []api.FileVersion{}, Prefixes: append([]string{}, reply.Prefixes...),
+		At: stampTime(uint64(reply.AtUnixUs)),
 	}
 	for _, f := range reply.Files {
 		row := f.Row
@@ -139,11 +146,13 @@ func (c *call) listVersions() error {
 				Path: f.Path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), Version: row.VersionID(),
 				ETag: string(appendETag(nil, row.Version, row.Crc32C)), ModifiedAt: moment(row.ModifiedUnixMs),
 			},
-			Current: !row.Old(), DeleteMarker: row.DeleteMarker, StoredAt: stampTime(row.StoredStamp), RestoredFrom: row.RestoredFrom,
+			Current: !row.Old(), DeleteMarker: row.DeleteMarker, StoredAt: stampTime(row.StoredStamp),
+			RestoredFrom: row.RestoredFrom,
 		})
 	}
 	if reply.Next != "" { // the cursor holds the moment, so that all pages of "now" show the same one
-		place := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(reply.AtUnixUs)), reply.NextVersion)
+		place := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(reply.AtUnixUs)),
+			reply.NextVersion)
 		out.NextCursor = encodeCursor(req.Tenant, req.Prefix, scope, string(place)+reply.Next)
 	}
 	return c.answerValue(out)
@@ -184,7 +193,8 @@ func (c *call) readVersionList(q map[string]string, scope string) (*messages.Lis
 		return nil, badQuery("the cursor is not one of this listing")
 	}
 	numbers := []byte(place[:16])
-	req.AtUnixUs, req.AfterVersion, req.After = int64(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:]), place[16:]
+	req.AtUnixUs, req.AfterVersion, req.After =
+		int64(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:]), place[16:]
 	return req, nil
 }
 

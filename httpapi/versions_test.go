@@ -13,7 +13,9 @@ import (
 
 // The fake keeps current versions only. The drill TestVersions uses these endpoints on a real node.
 
-func (g *fakeGateway) StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error) {
+func (g *fakeGateway) StatVersion(
+	ctx context.Context, tenant, path string, id uint64, withVolumes bool,
+) (*messages.StatReply, error) {
 	stat, err := g.Stat(ctx, tenant, path, withVolumes)
 	if err == nil && stat.Row.Version != id {
 		return nil, model.Errorf(model.CodeNotFound, "stat", "no such version")
@@ -30,7 +32,9 @@ func (g *fakeGateway) ChangeVersion(context.Context, *messages.ChangeVersion) (*
 func TestVersions_ABadRequestNeverMeansTheCurrentFile(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.put("/a", []byte("x"))
-	for _, query := range []string{"version", "version=0", "version=-1", "version=18446744073709551615", "versionId=1", "at=now"} {
+	for _, query := range []string{
+		"version", "version=0", "version=-1", "version=18446744073709551615", "versionId=1", "at=now",
+	} {
 		for _, method := range []string{"GET", "DELETE"} {
 			wantError(t, w.do(method, fileURL+"/a?"+query, nil), 400, "invalid_argument")
 		}
@@ -38,7 +42,9 @@ func TestVersions_ABadRequestNeverMeansTheCurrentFile(t *testing.T) {
 	wantError(t, w.do("GET", fileURL+"/a?version=999", nil), 404, "not_found")
 	wantError(t, w.do("DELETE", fileURL+"/a?version=999", nil), 404, "not_found")
 	wantError(t, w.do("DELETE", fileURL+"/a?version=999", nil, "If-Match: *"), 400, "invalid_argument")
-	for _, query := range []string{"at=", "at=yesterday", "cursor=" + encodeCursor("default", "", "versions", "short")} {
+	for _, query := range []string{
+		"at=", "at=yesterday", "cursor=" + encodeCursor("default", "", "versions", "short"),
+	} {
 		wantError(t, w.do("GET", storageURL+"/versions?"+query, nil), 400, "invalid_argument")
 	}
 	for _, step := range []string{

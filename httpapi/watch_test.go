@@ -79,7 +79,8 @@ func TestStatus_ForecastsAndHasEachWarningOnceTheWorstFirst(t *testing.T) {
 	}
 	s := answerAt[api.ClusterStatus](t, w, "/cluster/status")
 	assert.Nil(t, s.Capacity.ByDiskType["hdd"].ForecastFullAt)
-	assert.WithinDuration(t, time.Now().Add(10*time.Hour), s.Capacity.ByDiskType["ssd"].ForecastFullAt.Time(), 3*time.Hour)
+	assert.WithinDuration(t, time.Now().Add(10*time.Hour),
+		s.Capacity.ByDiskType["ssd"].ForecastFullAt.Time(), 3*time.Hour)
 	assert.WithinDuration(t, time.Now().Add(20*time.Hour), s.Capacity.ForecastFullAt.Time(), 3*time.Hour)
 	var codes []string
 	for _, w := range s.Warnings {

@@ -20,8 +20,10 @@ var volumeStates = map[messages.VolumeState]string{
 func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 	row := w.GetRow()
 	a := api.Worker{
-		WorkerID: w.Node, Address: row.GetAddress(), State: messages.StateName(row.GetState()), MissedHeartbeats: int(w.Missed), DiskType: row.GetDiskType(),
-		DC: row.GetDc(), Rack: row.GetRack(), Host: row.GetHost(), Volumes: int(w.VolumeCount), Role: w.Role, Draining: w.Draining || row.GetDraining(), Version: row.GetVersion(),
+		WorkerID: w.Node, Address: row.GetAddress(), State: messages.StateName(row.GetState()),
+		MissedHeartbeats: int(w.Missed), DiskType: row.GetDiskType(),
+		DC: row.GetDc(), Rack: row.GetRack(), Host: row.GetHost(), Volumes: int(w.VolumeCount), Role: w.Role,
+		Draining: w.Draining || row.GetDraining(), Version: row.GetVersion(),
 		WorkerReport: newWorkerReport(w.Capacity),
 	}
 	if url := row.GetHttp(); url != "" {
@@ -50,7 +52,10 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 		return a
 	}
 	for _, v := range w.Volumes {
-		out := api.WorkerVolume{VolumeID: v.Id, Tier: int(v.Tier), State: volumeStates[v.State], LiveBytes: v.LiveBytes, TotalBytes: int64(max(v.CommittedEnd, v.SealedEnd))}
+		out := api.WorkerVolume{
+			VolumeID: v.Id, Tier: int(v.Tier), State: volumeStates[v.State], LiveBytes: v.LiveBytes,
+			TotalBytes: int64(max(v.CommittedEnd, v.SealedEnd)),
+		}
 		for i, m := range v.Members {
 			if m.Node == w.Node {
 				out.Primary, out.Verified = i == 0, m.Verified
@@ -60,7 +65,8 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 	}
 	for _, t := range row.GetTransitions() {
 		a.Transitions = append(a.Transitions, api.WorkerTransition{
-			From: messages.StateName(t.From), To: messages.StateName(t.To), MissedHeartbeats: int(t.Missed), Cause: t.Cause, At: timestamp(t.AtUnixMs),
+			From: messages.StateName(t.From), To: messages.StateName(t.To), MissedHeartbeats: int(t.Missed),
+			Cause: t.Cause, At: timestamp(t.AtUnixMs),
 		})
 	}
 	return a
@@ -160,9 +166,11 @@ func (c *call) removeWorker() error {
 	}
 	force := query["force"]
 	if force != "" && force != "true" && force != "false" {
-		return model.Errorf(model.CodeInvalidArgument, "remove worker", "force must be true or false, not %q", clip(force))
+		return model.Errorf(model.CodeInvalidArgument, "remove worker",
+			"force must be true or false, not %q", clip(force))
 	}
-	if _, err := operate[*messages.RemoveNodeReply](c, &messages.RemoveNode{Node: id, Forced: force == "true"}); err != nil {
+	if _, err := operate[*messages.RemoveNodeReply](c,
+		&messages.RemoveNode{Node: id, Forced: force == "true"}); err != nil {
 		return err
 	}
 	c.ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
@@ -179,11 +187,14 @@ func (c *call) showMaster() error {
 		return err
 	}
 	out := api.Master{
-		WorkerID: m.Node, Address: m.Address, Epoch: epochOf(m.EpochGeneration, m.EpochTerm), Since: moment(m.SinceUnixMs), Promoted: m.Promoted,
+		WorkerID: m.Node, Address: m.Address, Epoch: epochOf(m.EpochGeneration, m.EpochTerm),
+		Since: moment(m.SinceUnixMs), Promoted: m.Promoted,
 		Candidates: []api.Candidate{},
 	}
 	for _, k := range m.Candidates {
-		out.Candidates = append(out.Candidates, api.Candidate{WorkerID: k.Node, Rank: int(k.Rank), Score: k.Score, Terms: k.Terms, Refusal: k.Refusal})
+		out.Candidates = append(out.Candidates, api.Candidate{
+			WorkerID: k.Node, Rank: int(k.Rank), Score: k.Score, Terms: k.Terms, Refusal: k.Refusal,
+		})
 	}
 	return c.answerValue(out)
 }
@@ -209,7 +220,9 @@ func (c *call) promote() error {
 	if err != nil {
 		return err
 	}
-	return c.answerValue(api.Promotion{WorkerID: m.Node, Epoch: epochOf(m.EpochGeneration, m.EpochTerm), Already: m.Already})
+	return c.answerValue(api.Promotion{
+		WorkerID: m.Node, Epoch: epochOf(m.EpochGeneration, m.EpochTerm), Already: m.Already,
+	})
 }
 
 // releaseBrake answers POST /cluster/storm-brake/release: 204.

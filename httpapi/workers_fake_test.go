@@ -12,11 +12,22 @@ var errNoMaster = model.Errorf(model.CodeNoMaster, "ask the master", "no master 
 
 func fakeWorkers() []*messages.WorkerInfo {
 	return []*messages.WorkerInfo{
-		{Node: "n-1", Role: "master", CandidateRank: 0, LastHeartbeatUnixMs: 1, VolumeCount: 3, Capacity: &messages.CapacityReport{TotalBytes: 10, UsedBytes: 4, FreeBytes: 6, WritableBytes: 6, IoLoadKnown: true, IoLoad: 0.5},
-			Row: &messages.WorkerRow{Address: "a:1", Http: "http://a:2", State: messages.WorkerState_HEALTHY, DiskType: "ssd", Dc: "d", Rack: "r", Host: "h", Version: "v"}},
-		{Node: "n-2", Role: "voter", CandidateRank: -1, Missed: 3, LagBytes: 4096, LagMs: 250, Row: &messages.WorkerRow{State: messages.WorkerState_DEGRADED, Transitions: []*messages.WorkerTransition{
-			{From: messages.WorkerState_HEALTHY, To: messages.WorkerState_DEGRADED, Missed: 3, Cause: "3 heartbeats missed", AtUnixMs: 1},
-		}}, Volumes: []*messages.VolumeRow{{Id: 7, Tier: 1, State: messages.VolumeState_SEALED, SealedEnd: 9, Members: []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2", Verified: true}}}}},
+		{Node: "n-1", Role: "master", CandidateRank: 0, LastHeartbeatUnixMs: 1, VolumeCount: 3,
+			Capacity: &messages.CapacityReport{
+				TotalBytes: 10, UsedBytes: 4, FreeBytes: 6, WritableBytes: 6, IoLoadKnown: true, IoLoad: 0.5,
+			},
+			Row: &messages.WorkerRow{
+				Address: "a:1", Http: "http://a:2", State: messages.WorkerState_HEALTHY, DiskType: "ssd", Dc: "d",
+				Rack: "r", Host: "h", Version: "v",
+			}},
+		{Node: "n-2", Role: "voter", CandidateRank: -1, Missed: 3, LagBytes: 4096, LagMs: 250,
+			Row: &messages.WorkerRow{State: messages.WorkerState_DEGRADED, Transitions: []*messages.WorkerTransition{
+				{From: messages.WorkerState_HEALTHY, To: messages.WorkerState_DEGRADED, Missed: 3,
+					Cause: "3 heartbeats missed", AtUnixMs: 1},
+			}}, Volumes: []*messages.VolumeRow{
+				{Id: 7, Tier: 1, State: messages.VolumeState_SEALED, SealedEnd: 9,
+					Members: []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2", Verified: true}}},
+			}},
 	}
 }
 
@@ -40,9 +51,11 @@ func (g *fakeGateway) Master(context.Context) (*messages.DescribeMasterReply, er
 	if g.notReady != "" {
 		return nil, errNoMaster
 	}
-	return &messages.DescribeMasterReply{Node: "n-1", Address: "a:1", EpochGeneration: 1, EpochTerm: 2, SinceUnixMs: 1, Promoted: true, Candidates: []*messages.Candidate{
-		{Node: "n-1", Score: 1, Terms: map[string]float64{"health": 1}}, {Node: "n-2", Rank: 1, Refusal: "it does not vote"},
-	}}, nil
+	return &messages.DescribeMasterReply{Node: "n-1", Address: "a:1", EpochGeneration: 1, EpochTerm: 2, SinceUnixMs: 1,
+		Promoted: true, Candidates: []*messages.Candidate{
+			{Node: "n-1", Score: 1, Terms: map[string]float64{"health": 1}},
+			{Node: "n-2", Rank: 1, Refusal: "it does not vote"},
+		}}, nil
 }
 
 func (g *fakeGateway) Promote(_ context.Context, node string) (*messages.PromoteWorkerReply, error) {

@@ -25,7 +25,9 @@ func FromError(err error) *Error {
 	if !errors.As(err, &e) {
 		return &Error{Code: string(model.CodeInternal), Message: err.Error()}
 	}
-	return &Error{Code: string(e.Code), Message: e.Message, Details: e.Details, RetryAfterMs: e.RetryAfter.Milliseconds()}
+	return &Error{
+		Code: string(e.Code), Message: e.Message, Details: e.Details, RetryAfterMs: e.RetryAfter.Milliseconds(),
+	}
 }
 
 // Err turns a wire error back into a *model.Error; nil for nil.
@@ -56,25 +58,57 @@ func RefusedAnswer(item *LookupItem, e *Error) *LookupAnswer {
 	case *LookupItem_Stat:
 		return &LookupAnswer{Kind: &LookupAnswer_Stat{Stat: &StatReply{Header: ReplyHeader(k.Stat.Header), Error: e}}}
 	case *LookupItem_Manifest:
-		return &LookupAnswer{Kind: &LookupAnswer_Manifest{Manifest: &ReadManifestReply{Header: ReplyHeader(k.Manifest.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_Manifest{
+				Manifest: &ReadManifestReply{Header: ReplyHeader(k.Manifest.Header), Error: e},
+			},
+		}
 	case *LookupItem_List:
 		return &LookupAnswer{Kind: &LookupAnswer_List{List: &ListReply{Header: ReplyHeader(k.List.Header), Error: e}}}
 	case *LookupItem_Status:
-		return &LookupAnswer{Kind: &LookupAnswer_Status{Status: &ClusterStatusReply{Header: ReplyHeader(k.Status.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_Status{Status: &ClusterStatusReply{Header: ReplyHeader(k.Status.Header), Error: e}},
+		}
 	case *LookupItem_FindExtents:
-		return &LookupAnswer{Kind: &LookupAnswer_FindExtents{FindExtents: &FindExtentsReply{Header: ReplyHeader(k.FindExtents.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_FindExtents{FindExtents: &FindExtentsReply{
+				Header: ReplyHeader(k.FindExtents.Header), Error: e,
+			}},
+		}
 	case *LookupItem_DescribeVolumes:
-		return &LookupAnswer{Kind: &LookupAnswer_DescribeVolumes{DescribeVolumes: &DescribeVolumesReply{Header: ReplyHeader(k.DescribeVolumes.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_DescribeVolumes{DescribeVolumes: &DescribeVolumesReply{
+				Header: ReplyHeader(k.DescribeVolumes.Header), Error: e,
+			}},
+		}
 	case *LookupItem_QuotaStand:
-		return &LookupAnswer{Kind: &LookupAnswer_QuotaStand{QuotaStand: &QuotaStandReply{Header: ReplyHeader(k.QuotaStand.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_QuotaStand{QuotaStand: &QuotaStandReply{
+				Header: ReplyHeader(k.QuotaStand.Header), Error: e,
+			}},
+		}
 	case *LookupItem_ListTenants:
-		return &LookupAnswer{Kind: &LookupAnswer_ListTenants{ListTenants: &ListTenantsReply{Header: ReplyHeader(k.ListTenants.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_ListTenants{ListTenants: &ListTenantsReply{
+				Header: ReplyHeader(k.ListTenants.Header), Error: e,
+			}},
+		}
 	case *LookupItem_SurveyUsage:
-		return &LookupAnswer{Kind: &LookupAnswer_SurveyUsage{SurveyUsage: &SurveyUsageReply{Header: ReplyHeader(k.SurveyUsage.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_SurveyUsage{SurveyUsage: &SurveyUsageReply{
+				Header: ReplyHeader(k.SurveyUsage.Header), Error: e,
+			}},
+		}
 	case *LookupItem_Link:
-		return &LookupAnswer{Kind: &LookupAnswer_Link{Link: &ReadLinkReply{Header: ReplyHeader(k.Link.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_Link{Link: &ReadLinkReply{Header: ReplyHeader(k.Link.Header), Error: e}},
+		}
 	case *LookupItem_FindAffected:
-		return &LookupAnswer{Kind: &LookupAnswer_FindAffected{FindAffected: &FindAffectedReply{Header: ReplyHeader(k.FindAffected.Header), Error: e}}}
+		return &LookupAnswer{
+			Kind: &LookupAnswer_FindAffected{FindAffected: &FindAffectedReply{
+				Header: ReplyHeader(k.FindAffected.Header), Error: e,
+			}},
+		}
 	}
 	return &LookupAnswer{}
 }

@@ -8,8 +8,9 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Between clusters, a LinkCall or LinkAnswer is a sequence of frames, each preceded by its length as a varint. The first
-// frame is the message without the bodies of its pieces. One frame for each body follows, so content is never copied.
+// Between clusters, a LinkCall or LinkAnswer is a sequence of frames, each preceded by its length as a varint. The
+// first frame is the message without the bodies of its pieces. One frame for each body follows, so content is never
+// copied.
 const (
 	// LinkContentType is the media type of the frames.
 	LinkContentType = "application/vnd.tiercel.link"

@@ -32,7 +32,9 @@ func FuzzUnmarshalShared_AgreesWithTheLibrary(f *testing.F) {
 	f.Add(data[:len(data)/2])
 	f.Add(bytes.Replace(data, []byte("/a"), []byte("/\xff"), 1))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, want := range []proto.Message{&AppendRecords{}, &BulkFrame{}, &ReadExtentReply{}, &Commit{}, &Command{}} {
+		for _, want := range []proto.Message{
+			&AppendRecords{}, &BulkFrame{}, &ReadExtentReply{}, &Commit{}, &Command{},
+		} {
 			got := proto.Clone(want)
 			refused := proto.Unmarshal(data, want) != nil
 			require.Equal(t, refused, UnmarshalShared(data, got) != nil, "%T", want)

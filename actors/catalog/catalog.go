@@ -117,7 +117,8 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 			if c.syncing {
 				return // the log will resend from the applied index that we reported
 			}
-			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "apply", "entry %d came after %d", e.Index, c.cat.Applied()))
+			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "apply", "entry %d came after %d", e.Index,
+				c.cat.Applied()))
 			return
 		}
 		outcome, err := c.applyOne(ctx, e)

@@ -62,7 +62,10 @@ func TestCatalog_ALookupWaitsForItsIndex(t *testing.T) {
 	none := r.members[1]
 	require.Zero(t, none.where())
 	none.ask(lookup(5))
-	r.until("a node without a catalog lets them wait", func() bool { _, ok := answer[*messages.LookupReply](none); return ok })
+	r.until("a node without a catalog lets them wait", func() bool {
+		_, ok := answer[*messages.LookupReply](none)
+		return ok
+	})
 }
 
 func TestCatalog_ASnapshotIsTheStateOfOneMomentWhileWritesGoOn(t *testing.T) {
@@ -79,7 +82,10 @@ func TestCatalog_ASnapshotIsTheStateOfOneMomentWhileWritesGoOn(t *testing.T) {
 		m.feed(r.last(), r.last())
 		r.world.Run(300 * time.Microsecond)
 	}
-	r.until("it is never ready", func() bool { s, ok := answer[*messages.SnapshotTaken](m); return ok && s.Error == nil })
+	r.until("it is never ready", func() bool {
+		s, ok := answer[*messages.SnapshotTaken](m)
+		return ok && s.Error == nil
+	})
 	taken, _ := answer[*messages.SnapshotTaken](m)
 	assert.Equal(t, before.Applied, taken.Index)
 
@@ -134,7 +140,13 @@ func TestCatalog_ASnapshotOfAnotherNodeIsTakenOverWholeOrNotAtAll(t *testing.T) 
 			r := newRig(t, seed, 1)
 			from, to := r.members[0], r.members[1]
 			for range 6 { // more than one piece
-				r.log(&messages.Command{Kind: &messages.Command_OpenSession{OpenSession: &messages.OpenSession{Node: strings.Repeat("long", 100<<10) + fmt.Sprint(len(r.entries))}}})
+				r.log(&messages.Command{
+					Kind: &messages.Command_OpenSession{
+						OpenSession: &messages.OpenSession{
+							Node: strings.Repeat("long", 100<<10) + fmt.Sprint(len(r.entries)),
+						},
+					},
+				})
 			}
 			from.catchUp()
 			state, s := from.status(), from.snapshot()
@@ -144,7 +156,10 @@ func TestCatalog_ASnapshotOfAnotherNodeIsTakenOverWholeOrNotAtAll(t *testing.T) 
 			to.ask(&messages.InstallSnapshot{Node: "n-1", Index: s.Index, Term: s.Term, ConfState: s.ConfState})
 			r.world.Run(3 * time.Millisecond)
 			trouble(r, from, to)
-			r.until("it is never installed", func() bool { _, ok := answer[*messages.SnapshotInstalled](to); return ok })
+			r.until("it is never installed", func() bool {
+				_, ok := answer[*messages.SnapshotInstalled](to)
+				return ok
+			})
 			r.world.SetChaos(sim.Chaos{})
 			done, _ := answer[*messages.SnapshotInstalled](to)
 			require.Nil(t, done.Error, "%s, seed %d", name, seed)

@@ -67,7 +67,8 @@ func (c *Catalog) onFetchDue(ctx *runtime.Context, m fetchDue) {
 		return
 	}
 	if ctx.Now().Sub(f.heard) > fetchGiveUp && !f.busy {
-		c.installFailed(ctx, model.Errorf(model.CodeDeadlineExceeded, "install snapshot", "%s sent no piece of it for %v", f.ask.Node, fetchGiveUp))
+		c.installFailed(ctx, model.Errorf(model.CodeDeadlineExceeded, "install snapshot",
+			"%s sent no piece of it for %v", f.ask.Node, fetchGiveUp))
 		return
 	}
 	if !f.busy {
@@ -131,7 +132,8 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 		}
 		l := loadOne(fs, ask.Index, knows)
 		if l.err == nil && (l.meta.Term != ask.Term) {
-			l.err = model.Errorf(model.CodeCorrupt, "install snapshot", "it is of term %d, not %d", l.meta.Term, ask.Term)
+			l.err = model.Errorf(model.CodeCorrupt, "install snapshot", "it is of term %d, not %d",
+				l.meta.Term, ask.Term)
 		}
 		if l.err != nil {
 			log.Error("a snapshot from the master is invalid", "error", l.err)
@@ -152,9 +154,11 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	}
 	if from := c.replacedFrom(m.state); from != 0 {
 		c.fetch = nil
-		ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.ask.Index, ReplacedFrom: from, Error: messages.FromError(
-			model.Errorf(model.CodeStaleEpoch, "install snapshot", "the master's log went on at entry %d without what is committed here, up to entry %d of term %d",
-				from, c.cat.Applied(), c.term))})
+		ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.ask.Index, ReplacedFrom: from,
+			Error: messages.FromError(
+				model.Errorf(model.CodeStaleEpoch, "install snapshot",
+					"the master's log went on at entry %d without what is committed here, up to entry %d of term %d",
+					from, c.cat.Applied(), c.term))})
 		return
 	}
 	c.fetch = nil
@@ -179,7 +183,8 @@ func (c *Catalog) replacedFrom(l *loaded) uint64 {
 func (c *Catalog) installFailed(ctx *runtime.Context, err error) {
 	index := c.fetch.ask.Index
 	c.fetch = nil
-	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: index, Error: messages.FromError(err)})
+	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath),
+		&messages.SnapshotInstalled{Index: index, Error: messages.FromError(err)})
 }
 
 // pieceRead is a piece of a snapshot that is ready to be sent.

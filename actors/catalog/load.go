@@ -56,7 +56,8 @@ func load(fs vfs.FS, log *slog.Logger, joined bool, knows uint32) *loaded {
 		}
 	}
 	if first == nil {
-		first = model.Errorf(model.CodeCorrupt, "load catalog", "there is no snapshot in snapshots/; a data directory always has one")
+		first = model.Errorf(model.CodeCorrupt, "load catalog",
+			"there is no snapshot in snapshots/; a data directory always has one")
 	}
 	return &loaded{err: first}
 }
@@ -86,7 +87,10 @@ func loadOne(fs vfs.FS, index uint64, knows uint32) *loaded {
 	}
 	conf := &raftpb.ConfState{}
 	if err := proto.Unmarshal(meta.Conf, conf); err != nil {
-		return &loaded{err: model.Errorf(model.CodeCorrupt, "load catalog", "the voters in snapshot %d cannot be read: %w", index, err)}
+		return &loaded{
+			err: model.Errorf(model.CodeCorrupt, "load catalog",
+				"the voters in snapshot %d cannot be read: %w", index, err),
+		}
 	}
 	return &loaded{cat: cat, ix: ix, meta: meta, conf: conf}
 }

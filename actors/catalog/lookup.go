@@ -91,19 +91,29 @@ func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *m
 	case *messages.LookupItem_Status:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Status{Status: c.status(k.Status)}}
 	case *messages.LookupItem_FindExtents:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_FindExtents{FindExtents: c.findExtents(k.FindExtents)}}
+		return &messages.LookupAnswer{
+			Kind: &messages.LookupAnswer_FindExtents{FindExtents: c.findExtents(k.FindExtents)},
+		}
 	case *messages.LookupItem_DescribeVolumes:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_DescribeVolumes{DescribeVolumes: c.describeVolumes(k.DescribeVolumes)}}
+		return &messages.LookupAnswer{
+			Kind: &messages.LookupAnswer_DescribeVolumes{DescribeVolumes: c.describeVolumes(k.DescribeVolumes)},
+		}
 	case *messages.LookupItem_QuotaStand:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_QuotaStand{QuotaStand: c.quotaStand(k.QuotaStand)}}
 	case *messages.LookupItem_ListTenants:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_ListTenants{ListTenants: c.listTenants(k.ListTenants)}}
+		return &messages.LookupAnswer{
+			Kind: &messages.LookupAnswer_ListTenants{ListTenants: c.listTenants(k.ListTenants)},
+		}
 	case *messages.LookupItem_SurveyUsage:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_SurveyUsage{SurveyUsage: c.surveyUsage(k.SurveyUsage)}}
+		return &messages.LookupAnswer{
+			Kind: &messages.LookupAnswer_SurveyUsage{SurveyUsage: c.surveyUsage(k.SurveyUsage)},
+		}
 	case *messages.LookupItem_Link:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Link{Link: c.readLink(ctx, k.Link)}}
 	case *messages.LookupItem_FindAffected:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_FindAffected{FindAffected: c.findAffected(k.FindAffected)}}
+		return &messages.LookupAnswer{
+			Kind: &messages.LookupAnswer_FindAffected{FindAffected: c.findAffected(k.FindAffected)},
+		}
 	}
 	return &messages.LookupAnswer{}
 }
@@ -128,7 +138,8 @@ func (c *Catalog) stat(m *messages.Stat) *messages.StatReply {
 	cluster := c.cat.Cluster()
 	reply.EpochGeneration, reply.EpochTerm = cluster.GetGeneration(), cluster.GetTerm()
 	reply.ReplicationFactor = cluster.GetReplicationFactor()
-	reply.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(row.Tier), int(cluster.GetReplicationFactor())))
+	reply.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(row.Tier),
+		int(cluster.GetReplicationFactor())))
 	return reply
 }
 
@@ -141,7 +152,8 @@ func (c *Catalog) missing(m *messages.Stat, marker *messages.FileRow) error {
 	case marker == nil:
 		err = model.Errorf(model.CodeNotFound, "stat", "%s has no such version; it may have expired", m.Path)
 	default:
-		err = model.Errorf(model.CodeNotFound, "stat", "this version of %s is a delete marker and has no content", m.Path)
+		err = model.Errorf(model.CodeNotFound, "stat",
+			"this version of %s is a delete marker and has no content", m.Path)
 	}
 	if marker != nil {
 		return err.With(model.DetailDeleteMarker, rules.MarkerName(marker))
@@ -179,7 +191,8 @@ func (c *Catalog) volumesOf(extents []*messages.Extent) []*messages.VolumeRow {
 func (c *Catalog) away(rows []*messages.VolumeRow) (nodes []string) {
 	for _, row := range rows {
 		for _, m := range row.Members {
-			if w, ok := c.cat.Worker(m.Node); ok && w.State >= messages.WorkerState_UNREACHABLE && !slices.Contains(nodes, m.Node) {
+			if w, ok := c.cat.Worker(m.Node); ok && w.State >= messages.WorkerState_UNREACHABLE &&
+				!slices.Contains(nodes, m.Node) {
 				nodes = append(nodes, m.Node)
 			}
 		}
@@ -192,7 +205,8 @@ func (c *Catalog) manifest(m *messages.ReadManifest) *messages.ReadManifestReply
 	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
 	if row == nil || row.Version != m.Version || row.Manifest == 0 {
 		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "read manifest",
-			"version %d of %s is gone; it was overwritten, moved or deleted while it was being read", m.Version, m.Path))
+			"version %d of %s is gone; it was overwritten, moved or deleted while it was being read",
+			m.Version, m.Path))
 		return reply
 	}
 	reply.Extents = c.cat.Manifest(row.Manifest, m.First, manifestPage)
@@ -215,7 +229,8 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 	}
 	volumes := c.volumesOf(extents)
 	return &messages.ReadLinkReply{
-		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Page: page, Volumes: volumes, Away: c.away(volumes),
+		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Page: page, Volumes: volumes,
+		Away: c.away(volumes),
 	}
 }
 
@@ -232,8 +247,11 @@ func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsRepl
 
 // findAffected returns one page of the files with unreadable content.
 func (c *Catalog) findAffected(m *messages.FindAffected) *messages.FindAffectedReply {
-	p := affected.Files(c.cat, m.Tenant, m.After, int(min(m.Rows, maxAffectedRows)), int(min(m.Limit, model.MaxListLimit)))
-	return &messages.FindAffectedReply{Header: messages.ReplyHeader(m.Header), Files: p.Files, Next: p.Next, Within: p.Within}
+	p := affected.Files(c.cat, m.Tenant, m.After, int(min(m.Rows, maxAffectedRows)),
+		int(min(m.Limit, model.MaxListLimit)))
+	return &messages.FindAffectedReply{
+		Header: messages.ReplyHeader(m.Header), Files: p.Files, Next: p.Next, Within: p.Within,
+	}
 }
 
 // describeVolumes returns the rows of the requested volumes, and omits unknown ones.
@@ -255,13 +273,16 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 	nodes, workers := c.cat.Workers()
 	volumes := c.cat.Volumes()
 	if m.OpenVolumesOnly {
-		volumes = slices.DeleteFunc(volumes, func(v *messages.VolumeRow) bool { return v.State != messages.VolumeState_OPEN })
+		volumes = slices.DeleteFunc(volumes, func(v *messages.VolumeRow) bool {
+			return v.State != messages.VolumeState_OPEN
+		})
 	}
 	conf, _ := messages.MarshalDeterministic(c.conf) // cannot fail: it was decoded from this format
 	return &messages.ClusterStatusReply{
 		Header: messages.ReplyHeader(m.Header), Cluster: c.cat.Cluster(), Totals: []*messages.TenantRow{c.cat.Totals()},
 		Volumes: volumes, ConfState: conf, WorkerNodes: nodes, Workers: workers,
-		Applied: c.cat.Applied(), StateHash: c.cat.StateHash(), RaftTerm: c.term, Jobs: c.cat.Jobs(), Tiers: c.cat.TierUse(), RemovedAt: c.cat.RemovedAt(),
+		Applied: c.cat.Applied(), StateHash: c.cat.StateHash(), RaftTerm: c.term, Jobs: c.cat.Jobs(),
+		Tiers: c.cat.TierUse(), RemovedAt: c.cat.RemovedAt(),
 		ExpireAfterMs: uint64(c.cat.ExpireAfter().Milliseconds()),
 	}
 }

@@ -38,7 +38,9 @@ func (c *Catalog) tellMembers(ctx *runtime.Context) {
 }
 
 func tell(ctx *runtime.Context, out *messages.LogMembers, node string, row *messages.WorkerRow) {
-	out.Peers = append(out.Peers, &messages.Peer{Node: node, Address: row.Address, Incarnation: row.Incarnation, RaftId: row.RaftId})
+	out.Peers = append(out.Peers, &messages.Peer{
+		Node: node, Address: row.Address, Incarnation: row.Incarnation, RaftId: row.RaftId,
+	})
 	if row.State != messages.WorkerState_LEFT {
 		ctx.Runtime().SetPeer(model.NodeID(node), runtime.Place{Address: row.Address, Incarnation: row.Incarnation})
 	}

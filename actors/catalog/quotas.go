@@ -63,7 +63,8 @@ func (c *Catalog) listTenants(m *messages.ListTenants) *messages.ListTenantsRepl
 func (c *Catalog) surveyUsage(m *messages.SurveyUsage) *messages.SurveyUsageReply {
 	r := &messages.SurveyUsageReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
 	if err := c.cat.Err(); err != nil {
-		r.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "verify quotas", "the catalog of this node has stopped: %w", err))
+		r.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "verify quotas",
+			"the catalog of this node has stopped: %w", err))
 		return r
 	}
 	if m.Begin {

@@ -57,7 +57,12 @@ func newRig(t *testing.T, seed uint64, others int) *rig {
 		r.members = append(r.members, m)
 		m.node = r.world.AddNode(model.NodeID(fmt.Sprintf("n-%d", i+1)), fs, 1, m.boot)
 	}
-	r.log(&messages.Command{ProposedUnixMs: 1, Kind: &messages.Command_Bootstrap{Bootstrap: &messages.Bootstrap{ClusterId: "c", ReplicationFactor: 2, ClusterVersion: upgrade.Newest}}})
+	r.log(&messages.Command{
+		ProposedUnixMs: 1,
+		Kind: &messages.Command_Bootstrap{Bootstrap: &messages.Bootstrap{
+			ClusterId: "c", ReplicationFactor: 2, ClusterVersion: upgrade.Newest,
+		}},
+	})
 	return r
 }
 
@@ -78,7 +83,10 @@ func (m *member) boot(rt runtime.Runtime) error {
 		}
 	}
 	_, err := rt.SpawnRoot("catalog", func() runtime.Actor {
-		return New(Config{Knows: upgrade.Newest, Path: "catalog", LogPath: "log", CoordinatorPath: "coordinator", ChunkBytes: 100, Joined: m.joined})
+		return New(Config{
+			Knows: upgrade.Newest, Path: "catalog", LogPath: "log", CoordinatorPath: "coordinator", ChunkBytes: 100,
+			Joined: m.joined,
+		})
 	})
 	return err
 }
@@ -87,13 +95,19 @@ func (m *member) boot(rt runtime.Runtime) error {
 func (r *rig) log(cmd *messages.Command) {
 	data, err := messages.MarshalDeterministic(cmd)
 	require.NoError(r.t, err)
-	r.entries = append(r.entries, &messages.LogEntry{Index: uint64(len(r.entries)) + snapshot.FirstIndex + 1, Term: 2, Data: data})
+	r.entries = append(r.entries, &messages.LogEntry{
+		Index: uint64(len(r.entries)) + snapshot.FirstIndex + 1, Term: 2, Data: data,
+	})
 }
 
 // sessions logs as many commands, each of which leaves a row.
 func (r *rig) sessions(n int) {
 	for range n {
-		r.log(&messages.Command{Kind: &messages.Command_OpenSession{OpenSession: &messages.OpenSession{Node: fmt.Sprintf("g-%d", len(r.entries)), Incarnation: 1}}})
+		r.log(&messages.Command{
+			Kind: &messages.Command_OpenSession{OpenSession: &messages.OpenSession{
+				Node: fmt.Sprintf("g-%d", len(r.entries)), Incarnation: 1,
+			}},
+		})
 	}
 }
 
@@ -114,7 +128,10 @@ func (m *member) feed(from, to uint64) {
 func (m *member) catchUp() {
 	m.rig.t.Helper()
 	m.feed(m.where()+1, m.rig.last())
-	m.rig.until("it does not apply", func() bool { a, _ := answer[*messages.EntriesApplied](m); return a.GetApplied() == m.rig.last() })
+	m.rig.until("it does not apply", func() bool {
+		a, _ := answer[*messages.EntriesApplied](m)
+		return a.GetApplied() == m.rig.last()
+	})
 }
 
 // where asks the catalog for its applied index.
@@ -138,7 +155,10 @@ func (m *member) status() *messages.ClusterStatusReply {
 }
 
 func lookup(least uint64) *messages.Lookup {
-	return &messages.Lookup{Header: &messages.Header{Request: least}, MinApplied: least, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{}}}}}
+	return &messages.Lookup{
+		Header: &messages.Header{Request: least}, MinApplied: least,
+		Items: []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{}}}},
+	}
 }
 
 // snapshot has one taken and returns what the log hears.

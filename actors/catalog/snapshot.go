@@ -91,7 +91,9 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 	s, previous := c.snap, c.meta.Index
 	s.walk.Close()
 	c.snap = nil
-	reply := &messages.SnapshotTaken{Index: s.meta.Index, Term: s.meta.Term, ConfState: s.meta.Conf, Error: messages.FromError(err)}
+	reply := &messages.SnapshotTaken{
+		Index: s.meta.Index, Term: s.meta.Term, ConfState: s.meta.Conf, Error: messages.FromError(err),
+	}
 	reply.Rows = uint64(c.ix.Len())
 	if err == nil {
 		c.meta = s.meta

@@ -17,7 +17,9 @@ const (
 // Affected returns some of the files with content that no worker can give. It can be limited to one state (else
 // CONTENT_STATE_UNSPECIFIED) and to one tenant (else ""). It reads a bounded number of rows, so there may be more files
 // even if it returns none: then Next is set.
-func (c *Client) Affected(ctx context.Context, tenant string, state messages.ContentState, after string, limit uint32) (*messages.FindAffectedReply, error) {
+func (c *Client) Affected(
+	ctx context.Context, tenant string, state messages.ContentState, after string, limit uint32,
+) (*messages.FindAffectedReply, error) {
 	if limit == 0 || limit > model.MaxListLimit {
 		limit = model.MaxListLimit
 	}
@@ -25,7 +27,9 @@ func (c *Client) Affected(ctx context.Context, tenant string, state messages.Con
 	unchecked := false
 	for pages, more := 0, true; more; {
 		r, err := consult[*messages.FindAffectedReply](ctx, c, "list affected files",
-			&messages.FindAffected{Header: &messages.Header{}, Tenant: tenant, After: after, Rows: affectedRows, Limit: limit})
+			&messages.FindAffected{
+				Header: &messages.Header{}, Tenant: tenant, After: after, Rows: affectedRows, Limit: limit,
+			})
 		if err != nil {
 			return nil, err
 		}

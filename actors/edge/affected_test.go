@@ -36,7 +36,9 @@ func affectedFrom(t *testing.T, p *pages, state messages.ContentState, limit uin
 
 func TestAffected_APieceOnTheNextPageMayBeTheWorstOfTheFile(t *testing.T) {
 	piece := func(state messages.ContentState, volume uint64) []*messages.AffectedFile {
-		return []*messages.AffectedFile{{Tenant: "t", Path: "/a", Version: 7, SizeBytes: 9, State: state, Volumes: []uint64{volume}}}
+		return []*messages.AffectedFile{
+			{Tenant: "t", Path: "/a", Version: 7, SizeBytes: 9, State: state, Volumes: []uint64{volume}},
+		}
 	}
 	p := &pages{from: map[string]*messages.FindAffectedReply{
 		"":  {Files: piece(messages.ContentState_CONTENT_STRANDED, 5), Next: "1", Within: true},
@@ -71,7 +73,9 @@ func TestAffected_AsksABoundedNumberOfTimesAndSaysWhereToGoOn(t *testing.T) {
 func TestAffected_AFullPageEndsBehindItsLastFile(t *testing.T) {
 	p := &pages{from: map[string]*messages.FindAffectedReply{"": {Next: "1"}, "1": {Next: "2"}}}
 	for n := range 3 {
-		p.from[""].Files = append(p.from[""].Files, &messages.AffectedFile{Tenant: "t", Path: fmt.Sprint("/", n), State: messages.ContentState_CONTENT_LOST})
+		p.from[""].Files = append(p.from[""].Files, &messages.AffectedFile{
+			Tenant: "t", Path: fmt.Sprint("/", n), State: messages.ContentState_CONTENT_LOST,
+		})
 	}
 	r := affectedFrom(t, p, 0, 3)
 	assert.Len(t, r.Files, 3)

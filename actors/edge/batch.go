@@ -24,7 +24,10 @@ type BatchAnswer = func(index int, path string, reply *messages.PutReply, err er
 // An item that is refused does not fail the others. PutBatch returns what ended the batch early: a broken body, no
 // credit, or no master. Items before that point have been answered, those after it were not read.
 func (c *Client) PutBatch(ctx context.Context, req *model.BatchRequest, answer BatchAnswer) error {
-	b := &batching{client: c, ctx: ctx, req: req, from: credit.For(req.Size), answer: answer, denied: make(map[model.Tier]error), paths: make(map[string]struct{})}
+	b := &batching{
+		client: c, ctx: ctx, req: req, from: credit.For(req.Size), answer: answer, denied: make(map[model.Tier]error),
+		paths: make(map[string]struct{}),
+	}
 	err := b.read()
 	// Items that were read before an error are still stored and answered.
 	if e := b.flush(); err == nil {
@@ -227,40 +230,6 @@ func (b *batching) buffer(class int) (*buffer, error) {
 	return b.client.buffer(b.ctx, b.from, class)
 }
 
-// putAlone stores an item as Put does, after all items before it.
-func (b *batching) putAlone(it *model.BatchItem, body io.Reader) error {
-	if err := b.flush(); err != nil {
-		return err
-	}
-	if err := b.awaitAll(); err != nil {
-		return err
-	}
-	watched := &watchedBody{from: body}
-	reply, err := b.client.put(b.ctx, &model.PutRequest{
-		Tenant: b.req.Tenant, Path: it.Path, Tier: it.Tier, Size: it.Size, Body: watched,
-		ContentType: it.ContentType, Meta: it.Meta, IdempotencyKey: it.IdempotencyKey,
-	}, 0, b.from)
-	if watched.err != nil {
-		return bodyError(watched.err)
-	}
-	b.answerNext(it.Path, reply, err)
-	return nil
-}
-
-// watchedBody keeps the error with which a body ended.
-type watchedBody struct {
-	from io.Reader
-	err  error
-}
-
-func (w *watchedBody) Read(p []byte) (int, error) {
-	n, err := w.from.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		w.err = err
-	}
-	return n, err
-}
-
 // flush sends the group to the gateway. Before that it waits until the groups under way leave room for it, and have no
 // item with one of its paths, so that items of the same path keep their order.
 func (b *batching) flush() (err error) {
@@ -371,7 +340,8 @@ func (b *batching) await() error {
 			b.answerNext(it.path, nil, out.err)
 		case len(replies) == 0:
 			finished = false
-			b.answerNext(it.path, nil, model.Errorf(model.CodeInternal, "put", "the gateway gave no outcome for an item of a batch"))
+			b.answerNext(it.path, nil,
+				model.Errorf(model.CodeInternal, "put", "the gateway gave no outcome for an item of a batch"))
 		default:
 			err := replies[0].Error.Err("put")
 			finished = finished && err == nil && !replies[0].BodyHeld

@@ -58,8 +58,8 @@ func TestPutBatch_CostsOneGroupCommitHoweverManyItems(t *testing.T) {
 	}
 	_, err := n.batch(t, entries[:1]...) // the volume, the session and the licence are there
 	require.NoError(t, err)
-	// cost returns the least that a batch costs: what the node does by itself (a report, the journal), and a disk so slow
-	// that the batch goes elsewhere, may add syncs to those of one batch, not to those of each.
+	// cost returns the least that a batch costs: what the node does by itself (a report, the journal), and a disk so
+	// slow that the batch goes elsewhere, may add syncs to those of one batch, not to those of each.
 	cost := func(entries []entry) (inVolumes int, ofVolumes, ofLog int64) {
 		inVolumes, ofVolumes, ofLog = 1000, 1000, 1000
 		for range 5 {

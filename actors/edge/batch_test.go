@@ -38,7 +38,9 @@ func (n *node) batch(t *testing.T, entries ...entry) (answers []answer, err erro
 		}
 		e := entries[at]
 		at++
-		it := &model.BatchItem{Path: e.path, Tier: e.tier, Size: int64(len(e.body)), Body: bytes.NewReader(e.body), Err: e.err}
+		it := &model.BatchItem{
+			Path: e.path, Tier: e.tier, Size: int64(len(e.body)), Body: bytes.NewReader(e.body), Err: e.err,
+		}
 		if e.fail != nil {
 			it.Body = io.MultiReader(bytes.NewReader(e.body[:len(e.body)/2]), iotest.ErrReader(e.fail))
 		}
@@ -68,7 +70,10 @@ func TestPutBatch_EverySizeArrivesAndIsAnsweredInOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n, _ := start(t, t.TempDir(), credit)
 			var entries []entry
-			for i, size := range []int{0, 1, 4096, 8 << 10, 64<<10 + 1, 600 << 10, model.MaxExtentBytes, 7, 2*model.MaxExtentBytes + 5, 3 << 20, 5 << 20, 2 << 20, 0} {
+			for i, size := range []int{
+				0, 1, 4096, 8 << 10, 64<<10 + 1, 600 << 10, model.MaxExtentBytes, 7, 2*model.MaxExtentBytes + 5,
+				3 << 20, 5 << 20, 2 << 20, 0,
+			} {
 				entries = append(entries, entry{path: fmt.Sprintf("/models/batch/%d", i), body: content(size)})
 			}
 			answers, err := n.batch(t, entries...)
@@ -105,7 +110,9 @@ func TestPutBatch_EqualPathsTakeEffectInOrder(t *testing.T) {
 }
 
 func TestPutBatch_ABadItemFailsAlone(t *testing.T) {
-	n, _ := start(t, t.TempDir(), 0, func(o *actors.Options) { o.License = signed.DevelopmentSet(license.Free, time.Now()) })
+	n, _ := start(t, t.TempDir(), 0, func(o *actors.Options) {
+		o.License = signed.DevelopmentSet(license.Free, time.Now())
+	})
 	bad := model.Errorf(model.CodeTooLarge, "test", "a bad item")
 	answers, err := n.batch(t,
 		entry{path: "/models/a", body: []byte("a")},
@@ -114,7 +121,9 @@ func TestPutBatch_ABadItemFailsAlone(t *testing.T) {
 		entry{path: "not/checked", body: []byte("c")},
 		entry{path: "/models/b", body: []byte("d")})
 	require.NoError(t, err)
-	assert.Equal(t, []model.Code{"", model.CodeTooLarge, model.CodeLicenseDenied, model.CodeInvalidArgument, ""}, codesOf(answers))
+	assert.Equal(t, []model.Code{
+		"", model.CodeTooLarge, model.CodeLicenseDenied, model.CodeInvalidArgument, "",
+	}, codesOf(answers))
 	assert.Equal(t, "d", string(n.read(t, "/models/b")))
 }
 

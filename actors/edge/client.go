@@ -74,7 +74,8 @@ func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (
 	}
 	r, ok := reply.(R)
 	if !ok {
-		return none, model.Errorf(model.CodeInternal, "ask", "%s", fmt.Sprintf("the gateway answered %T to %T", reply, msg))
+		return none, model.Errorf(model.CodeInternal, "ask", "%s",
+			fmt.Sprintf("the gateway answered %T to %T", reply, msg))
 	}
 	return r, nil
 }
@@ -116,13 +117,19 @@ func (c *Client) stat(ctx context.Context, msg *messages.Stat) (*messages.StatRe
 }
 
 // Delete removes a file. It returns not_found if there is none.
-func (c *Client) Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error) {
-	return c.mutate(ctx, "delete", &messages.Delete{Header: &messages.Header{}, Tenant: tenant, Path: path, Conditions: cond})
+func (c *Client) Delete(
+	ctx context.Context, tenant, path string, cond *messages.Conditions,
+) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "delete", &messages.Delete{
+		Header: &messages.Header{}, Tenant: tenant, Path: path, Conditions: cond,
+	})
 }
 
 // Move renames a file. Its tier and content stay as they are.
 func (c *Client) Move(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error) {
-	return c.mutate(ctx, "move", &messages.Move{Header: &messages.Header{}, Tenant: tenant, From: from, To: to, Overwrite: overwrite})
+	return c.mutate(ctx, "move", &messages.Move{
+		Header: &messages.Header{}, Tenant: tenant, From: from, To: to, Overwrite: overwrite,
+	})
 }
 
 // Compose replaces several files of a tenant by one with their content. Nothing is copied, so they must have the tier
@@ -142,7 +149,8 @@ func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListRe
 	req.Header = &messages.Header{CheckedOnly: req.Header.GetCheckedOnly()}
 	r, err := consult[*messages.ListReply](ctx, c, "list", req)
 	if err == nil && req.Of == messages.List_MOMENT && r.AtUnixUs == 0 {
-		return nil, model.Errorf(model.CodeConflict, "list", "the master runs a program that keeps no old versions; upgrade all nodes first")
+		return nil, model.Errorf(model.CodeConflict, "list",
+			"the master runs a program that keeps no old versions; upgrade all nodes first")
 	}
 	return r, err
 }
@@ -152,7 +160,8 @@ func (c *Client) Status(ctx context.Context) (*messages.ClusterStatusReply, erro
 	if err := c.outside(); err != nil {
 		return nil, err
 	}
-	r, err := consult[*messages.ClusterStatusReply](ctx, c, "status", &messages.ClusterStatus{Header: &messages.Header{}})
+	r, err := consult[*messages.ClusterStatusReply](ctx, c, "status",
+		&messages.ClusterStatus{Header: &messages.Header{}})
 	if err != nil {
 		return nil, err
 	}

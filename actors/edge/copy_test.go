@@ -60,7 +60,9 @@ func (o *outdated) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (pr
 		}
 		if o.replaced > 0 {
 			o.replaced--
-			return &messages.PutReply{Error: &messages.Error{Code: string(model.CodeConflict), Details: map[string]string{model.DetailReason: "source_changed"}}}, nil
+			return &messages.PutReply{Error: &messages.Error{
+				Code: string(model.CodeConflict), Details: map[string]string{model.DetailReason: "source_changed"},
+			}}, nil
 		}
 		return &messages.PutReply{Result: &messages.CommandResult{Version: 9}, Row: row}, nil
 	}
@@ -68,7 +70,10 @@ func (o *outdated) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (pr
 }
 
 func (o *outdated) client() *Client {
-	return New(Config{Asker: o, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute, BodyCredit: 64 << 20})
+	return New(Config{
+		Asker: o, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute,
+		BodyCredit: 64 << 20,
+	})
 }
 
 func TestCopyAndRetier_DoNotBringBackWhatAnOutdatedNodeStillKnows(t *testing.T) {
@@ -89,7 +94,8 @@ func TestCopy_IsOfTheVersionThatTheSourceHasWhenTheCopyAppears(t *testing.T) {
 	_, err := o.client().Copy(t.Context(), "default", "/a", "/b", false)
 	require.NoError(t, err)
 	require.Len(t, o.wrote, 3, "read again each time its source had been replaced")
-	assert.Equal(t, &messages.Conditions{MustNotExist: true, Source: "/a", SourceVersion: 5}, o.wrote[0].(*messages.Put).File.Conditions)
+	assert.Equal(t, &messages.Conditions{MustNotExist: true, Source: "/a", SourceVersion: 5},
+		o.wrote[0].(*messages.Put).File.Conditions)
 
 	o.replaced = maxCopies
 	_, err = o.client().Copy(t.Context(), "default", "/a", "/b", false)
@@ -97,20 +103,32 @@ func TestCopy_IsOfTheVersionThatTheSourceHasWhenTheCopyAppears(t *testing.T) {
 }
 
 func TestPut_ThatWasStoredBeforeIsNotCalledReplacedOnTheWordOfAnOutdatedNode(t *testing.T) {
-	o := &outdated{exists: true, reply: &messages.PutReply{Row: &messages.FileRow{Version: 7}, Result: &messages.CommandResult{Version: 7}, Earlier: true}}
-	reply, err := o.client().Put(t.Context(), &model.PutRequest{Tenant: "default", Path: "/a", Size: 3, Body: strings.NewReader("abc"), IdempotencyKey: "k"})
+	o := &outdated{
+		exists: true, reply: &messages.PutReply{
+			Row: &messages.FileRow{Version: 7}, Result: &messages.CommandResult{Version: 7}, Earlier: true,
+		},
+	}
+	reply, err := o.client().Put(t.Context(), &model.PutRequest{
+		Tenant: "default", Path: "/a", Size: 3, Body: strings.NewReader("abc"), IdempotencyKey: "k",
+	})
 	require.NoError(t, err)
 	assert.Equal(t, "unknown", reply.Placement, "this node knows an older version, and nobody was asked for the newest")
 }
 
 // The gateway may still be sending the body of a put that it has answered.
 func TestPut_ABodyThatIsStillOnItsWayIsNotWrittenOver(t *testing.T) {
-	o := &outdated{reply: &messages.PutReply{Row: &messages.FileRow{Version: 7}, Result: &messages.CommandResult{Version: 7}, BodyHeld: true}}
+	o := &outdated{reply: &messages.PutReply{
+		Row: &messages.FileRow{Version: 7}, Result: &messages.CommandResult{Version: 7}, BodyHeld: true,
+	}}
 	c := o.client()
 	for range 20 {
-		_, err := c.Put(t.Context(), &model.PutRequest{Tenant: "default", Path: "/a", Size: 3, Body: strings.NewReader("abc")})
+		_, err := c.Put(t.Context(), &model.PutRequest{
+			Tenant: "default", Path: "/a", Size: 3, Body: strings.NewReader("abc"),
+		})
 		require.NoError(t, err)
-		_, err = c.Put(t.Context(), &model.PutRequest{Tenant: "default", Path: "/b", Size: 3, Body: strings.NewReader("xyz")})
+		_, err = c.Put(t.Context(), &model.PutRequest{
+			Tenant: "default", Path: "/b", Size: 3, Body: strings.NewReader("xyz"),
+		})
 		require.NoError(t, err)
 	}
 	for i, m := range o.wrote {
@@ -126,7 +144,9 @@ func TestPut_APartThatIsStillOnItsWayIsNotWrittenOver(t *testing.T) {
 		for i := range body {
 			body[i] = letter
 		}
-		_, err := c.Put(t.Context(), &model.PutRequest{Tenant: "default", Path: "/a", Size: int64(len(body)), Body: bytes.NewReader(body)})
+		_, err := c.Put(t.Context(), &model.PutRequest{
+			Tenant: "default", Path: "/a", Size: int64(len(body)), Body: bytes.NewReader(body),
+		})
 		require.NoError(t, err)
 	}
 	require.Len(t, o.wrote, 8)

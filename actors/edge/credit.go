@@ -69,7 +69,8 @@ func (c *bodyCredit) acquire(ctx context.Context, from credit.Part, class int) (
 		c.starved.Add(-1)
 	}
 	if err != nil {
-		return nil, model.Errorf(model.CodeOverloaded, "read body", "the memory for bodies is in use by other requests; try again")
+		return nil, model.Errorf(model.CodeOverloaded, "read body",
+			"the memory for bodies is in use by other requests; try again")
 	}
 	return c.take(from, class), nil
 }
@@ -81,7 +82,8 @@ func (c *Client) buffer(ctx context.Context, from credit.Part, class int) (*buff
 		return b, nil
 	}
 	if ready, reason := c.cfg.Ready(); !ready {
-		return nil, model.Errorf(model.CodeNoMaster, "read body", "the queue for writes is full while this node waits: %s; nothing was read or stored", reason)
+		return nil, model.Errorf(model.CodeNoMaster, "read body",
+			"the queue for writes is full while this node waits: %s; nothing was read or stored", reason)
 	}
 	return c.credit.acquire(ctx, from, class)
 }

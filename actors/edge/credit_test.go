@@ -51,7 +51,10 @@ func TestCredit_IsWholeAgainWhenEveryBufferIsBack(t *testing.T) {
 			held := fill(c, from, 0)
 			all, counts = append(all, held...), append(counts, len(held))
 		}
-		assert.Equal(t, []int{(4*model.MaxExtentBytes + 4*model.MaxExtentBytes/16) / classes[0], 4 * model.MaxExtentBytes / 16 / classes[0], 0}, counts)
+		assert.Equal(t, []int{
+			(4*model.MaxExtentBytes + 4*model.MaxExtentBytes/16) / classes[0],
+			4 * model.MaxExtentBytes / 16 / classes[0], 0,
+		}, counts)
 		for i, b := range all {
 			if i%2 == 0 {
 				c.credit.release(b)
@@ -95,7 +98,9 @@ func TestCrowded_UntilNoBodyHasWaitedForLong(t *testing.T) {
 
 func TestBuffer_WithoutAMasterWhoeverFindsTheQueueFullIsToldAtOnce(t *testing.T) {
 	ready := false
-	c := &Client{credit: newCredit(0), cfg: Config{Ready: func() (bool, string) { return ready, "a master is being elected" }}}
+	c := &Client{
+		credit: newCredit(0), cfg: Config{Ready: func() (bool, string) { return ready, "a master is being elected" }},
+	}
 	var held []*buffer
 	for range 4 {
 		b, err := c.buffer(t.Context(), credit.Shared, len(classes)-1)

@@ -20,9 +20,14 @@ import (
 func TestClient_WhatGoesInComesOutAtEverySize(t *testing.T) {
 	dir := t.TempDir()
 	n, stop := start(t, dir, 0)
-	sizes := []int{0, 1, 4096, 8 << 10, 8<<10 + 1, 64 << 10, 512<<10 + 3, model.MaxExtentBytes, model.MaxExtentBytes + 1, 5*model.MaxExtentBytes + 17}
+	sizes := []int{
+		0, 1, 4096, 8 << 10, 8<<10 + 1, 64 << 10, 512<<10 + 3, model.MaxExtentBytes, model.MaxExtentBytes + 1,
+		5*model.MaxExtentBytes + 17,
+	}
 	for _, size := range sizes {
-		for name, change := range map[string]func(*model.PutRequest){"/models/declared": func(*model.PutRequest) {}, "/models/chunked": unknownSize} {
+		for name, change := range map[string]func(*model.PutRequest){
+			"/models/declared": func(*model.PutRequest) {}, "/models/chunked": unknownSize,
+		} {
 			body := content(size)
 			r, err := n.Put(t.Context(), put(name, body, change))
 			require.NoError(t, err, "%s %d", name, size)
@@ -63,7 +68,9 @@ func TestClient_ABodyThatIsNotAsAnnouncedStoresNothing(t *testing.T) {
 			"cut": put("/models/x", nil, func(r *model.PutRequest) {
 				r.Size, r.Body = int64(size+1), broken{bytes.NewReader(body), io.ErrUnexpectedEOF}
 			}),
-			"broken":         put("/models/x", nil, func(r *model.PutRequest) { r.Size, r.Body = -1, broken{bytes.NewReader(body), errors.New("reset")} }),
+			"broken": put("/models/x", nil, func(r *model.PutRequest) {
+				r.Size, r.Body = -1, broken{bytes.NewReader(body), errors.New("reset")}
+			}),
 			"wrong checksum": put("/models/x", body, func(r *model.PutRequest) { r.Checksum = &wrong }),
 		}
 		for name, req := range tests {
@@ -91,7 +98,8 @@ func TestClient_ConditionsAreJudgedAndRefusalsSayTheVersion(t *testing.T) {
 	_, err = n.Put(t.Context(), put("/models/x", []byte("b"), ifAbsent))
 	assert.Equal(t, model.CodePreconditionFailed, model.CodeOf(err))
 	_, err = n.Put(t.Context(), put("/models/x", []byte("b"), ifMatch()))
-	assert.Equal(t, model.CodePreconditionFailed, model.CodeOf(err), "a list that names no version of ours never matches")
+	assert.Equal(t, model.CodePreconditionFailed, model.CodeOf(err),
+		"a list that names no version of ours never matches")
 	r2, err := n.Put(t.Context(), put("/models/x", []byte("b"), ifMatch(1, r.Result.Version)))
 	require.NoError(t, err)
 	assert.Greater(t, r2.Result.Version, r.Result.Version)
@@ -155,7 +163,9 @@ func TestClient_CopyAndRetierKeepContentAndAttributes(t *testing.T) {
 
 	before, err := n.Stat(t.Context(), "default", "/models/a", false)
 	require.NoError(t, err)
-	out, err := n.Retier(t.Context(), &model.RetierRequest{Tenant: "default", Prefix: "/models/", Tier: model.TierImportant})
+	out, err := n.Retier(t.Context(), &model.RetierRequest{
+		Tenant: "default", Prefix: "/models/", Tier: model.TierImportant,
+	})
 	require.NoError(t, err)
 	assert.Equal(t, 1, out.Moved)
 	after, err := n.Stat(t.Context(), "default", "/models/a", true)
@@ -188,7 +198,9 @@ func TestClient_SlowBodiesOfDeclaredSizeLeaveCreditToOthers(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 200 { // each declares 5 GiB: 1 TiB in all, against 32 MiB of credit
 		wg.Go(func() {
-			_, err := n.Put(ctx, &model.PutRequest{Tenant: "default", Path: "/models/slow", Size: 5 << 30, Body: &slow{ctx: ctx}})
+			_, err := n.Put(ctx, &model.PutRequest{
+				Tenant: "default", Path: "/models/slow", Size: 5 << 30, Body: &slow{ctx: ctx},
+			})
 			assert.Error(t, err)
 		})
 	}
@@ -212,7 +224,8 @@ func TestClient_ManyAtOnce(t *testing.T) {
 					return
 				}
 				s, err := n.Stat(t.Context(), "default", path, false)
-				if !assert.NoError(t, err) || !assert.Equal(t, crc(body), s.Row.Crc32C, "a writer reads its own write") {
+				if !assert.NoError(t, err) ||
+					!assert.Equal(t, crc(body), s.Row.Crc32C, "a writer reads its own write") {
 					return
 				}
 			}
@@ -267,7 +280,9 @@ func TestPut_OfALargeFileThatDoesNotFitReadsNoByteOfIt(t *testing.T) {
 	defer stop()
 	_, err := n.Ask(t.Context(), &messages.ChangeQuota{Tenant: "default", LimitBytes: 1 << 20})
 	require.NoError(t, err)
-	_, err = n.Put(t.Context(), &model.PutRequest{Tenant: "default", Path: "/models/large", Size: 20 << 20, Body: neverRead{t}})
+	_, err = n.Put(t.Context(), &model.PutRequest{
+		Tenant: "default", Path: "/models/large", Size: 20 << 20, Body: neverRead{t},
+	})
 	require.Equal(t, model.CodeQuotaExceeded, model.CodeOf(err), "%v", err)
 	q, err := n.Ask(t.Context(), &messages.ListQuotas{Tenant: "default", Limit: 1})
 	require.NoError(t, err)

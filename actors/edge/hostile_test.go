@@ -40,13 +40,15 @@ func startListening(t *testing.T) (*edge.Client, *live.Node) {
 	data, err := actors.OpenData(fs, rand.Reader, false)
 	require.NoError(t, err)
 	rt, err := live.New(live.Config{
-		Node: data.Dir.Identity().NodeID, Incarnation: data.Dir.Identity().Incarnation, FS: fs, Log: slog.New(slog.DiscardHandler), RPC: "127.0.0.1:0",
+		Node: data.Dir.Identity().NodeID, Incarnation: data.Dir.Identity().Incarnation, FS: fs,
+		Log: slog.New(slog.DiscardHandler), RPC: "127.0.0.1:0",
 		StopTimeout: stopIn, OnHalt: func(reason error) { t.Errorf("the node halted: %v", reason) },
 	})
 	require.NoError(t, err)
 	opt := actors.DefaultOptions()
 	opt.ReserveBytes, opt.AppendPatience = 0, appendIn
-	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1 // of the host's disk
+	// of the host's disk
+	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1
 	ready := make(chan struct{})
 	var once sync.Once
 	opt.Announced = func(ok bool, _ string) {
@@ -90,7 +92,8 @@ func TestHostile_GarbageOnThePortOfNodesEndsItsConnectionAndNothingElse(t *testi
 	_, err = rand.Read(noise)
 	require.NoError(t, err)
 	for name, raw := range map[string]string{
-		"nothing": "", "noise": string(noise), "HTTP/1.1": "GET / HTTP/1.1\r\nHost: h\r\n\r\n", "TLS": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
+		"nothing": "", "noise": string(noise), "HTTP/1.1": "GET / HTTP/1.1\r\nHost: h\r\n\r\n",
+		"TLS":                        "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
 		"half a preface":             preface[:10],
 		"a preface alone":            preface,
 		"a frame of 16 MiB":          preface + h2(1<<24-1, 0, 0, 1, "x"),
@@ -163,14 +166,22 @@ func TestHostile_StreamsOfPeersCanDoNoMoreThanPeersMay(t *testing.T) {
 		require.NoError(t, err)
 		old, err := proto.Marshal(&messages.FenceVolume{Header: &messages.Header{Request: 1}, Volume: 1, Generation: 1})
 		require.NoError(t, err)
-		for _, target := range []string{"", "nobody", "node", "node/log", "node/catalog", "node/worker", "node/worker/volume/1.1", "node/gateway", "node/master/coordinator", "guardian$1", "activator", "$1"} {
+		for _, target := range []string{
+			"", "nobody", "node", "node/log", "node/catalog", "node/worker", "node/worker/volume/1.1", "node/gateway",
+			"node/master/coordinator", "guardian$1", "activator", "$1",
+		} {
 			for _, e := range []*messages.Envelope{
-				nil, {}, {Type: "no.such.Type", Origin: "n-evil", Incarnation: 1}, {Type: "tiercel.v1.Stat", Payload: []byte{0xff, 0xff}, Origin: "n-evil", Incarnation: 1},
-				{Type: "tiercel.v1.FenceVolume", Payload: old, Origin: "n-evil", Incarnation: 1}, {Type: "tiercel.v1.DropCopy", Origin: "n-evil", Incarnation: 1},
-				{Type: "tiercel.v1.ApplyEntries", Origin: "n-evil", Incarnation: 1}, {Type: "actor.PoisonPill", Origin: "n-evil", Incarnation: 1},
+				nil, {}, {Type: "no.such.Type", Origin: "n-evil", Incarnation: 1},
+				{Type: "tiercel.v1.Stat", Payload: []byte{0xff, 0xff}, Origin: "n-evil", Incarnation: 1},
+				{Type: "tiercel.v1.FenceVolume", Payload: old, Origin: "n-evil", Incarnation: 1},
+				{Type: "tiercel.v1.DropCopy", Origin: "n-evil", Incarnation: 1},
+				{Type: "tiercel.v1.ApplyEntries", Origin: "n-evil", Incarnation: 1},
+				{Type: "actor.PoisonPill", Origin: "n-evil", Incarnation: 1},
 			} {
 				for _, sender := range []string{"", "127.0.0.1:1", rt.Address()} {
-					require.NoError(t, stream.SendMsg(&messages.BulkFrame{Target: target, Envelope: e, SenderAddress: sender, SenderPath: "node/catalog"}))
+					require.NoError(t, stream.SendMsg(&messages.BulkFrame{
+						Target: target, Envelope: e, SenderAddress: sender, SenderPath: "node/catalog",
+					}))
 				}
 			}
 		}

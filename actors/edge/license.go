@@ -48,14 +48,17 @@ func (c *Client) License(ctx context.Context) (*messages.LicenseInfo, error) {
 		return nil, err
 	}
 	if r.License == nil {
-		return nil, model.Errorf(model.CodeUnavailable, "read the licence", "this node does not know its cluster yet; try again")
+		return nil, model.Errorf(model.CodeUnavailable, "read the licence",
+			"this node does not know its cluster yet; try again")
 	}
 	return r.License, nil
 }
 
 // InstallLicense installs a signed licence and returns the licence that is in force afterwards. With ifNewer it
 // installs only one that was issued after the present one, and reports in kept that the present one stays.
-func (c *Client) InstallLicense(ctx context.Context, text string, ifNewer bool) (info *messages.LicenseInfo, kept bool, err error) {
+func (c *Client) InstallLicense(
+	ctx context.Context, text string, ifNewer bool,
+) (info *messages.LicenseInfo, kept bool, err error) {
 	r, err := c.Ask(ctx, &messages.InstallLicense{Text: text, IfNewer: ifNewer})
 	if err != nil {
 		return nil, false, err

@@ -50,7 +50,9 @@ func TestClient_ATierThatIsNotLicensedIsRefusedBeforeItsBodyIsRead(t *testing.T)
 	r, err := n.Put(t.Context(), put("/models/a", content(100)))
 	require.NoError(t, err, "by its path it goes on")
 	assert.EqualValues(t, 1, r.Volumes[0].LicensedCopies, "and says so")
-	_, err = n.Retier(t.Context(), &model.RetierRequest{Tenant: "default", Path: "/models/a", Tier: model.TierImportant})
+	_, err = n.Retier(t.Context(), &model.RetierRequest{
+		Tenant: "default", Path: "/models/a", Tier: model.TierImportant,
+	})
 	assert.Equal(t, model.CodeLicenseDenied, model.CodeOf(err))
 	status := awaited(t, n.Status)
 	assert.Equal(t, "free", status.License.Level)
@@ -88,7 +90,9 @@ func TestClient_ATierThatIsNotLicensedIsRefusedBeforeItsBodyIsRead(t *testing.T)
 func installThatEnds(t *testing.T, n *node) time.Duration {
 	t.Helper()
 	for short := 2 * time.Second; ; short *= 2 {
-		text, err := signed.Issue(signed.Licence{ID: "l", Customer: "c", Level: license.Enterprise, Issued: time.Now(), Expires: time.Now().Add(short)}, signed.DevelopmentKey())
+		text, err := signed.Issue(signed.Licence{
+			ID: "l", Customer: "c", Level: license.Enterprise, Issued: time.Now(), Expires: time.Now().Add(short),
+		}, signed.DevelopmentKey())
 		require.NoError(t, err)
 		if _, _, err = n.InstallLicense(t.Context(), text, false); err == nil {
 			return short

@@ -8,7 +8,9 @@ import (
 
 // ReadLink answers a query about a link. It waits for a master. With asMaster it returns no_master at once unless this
 // node is the master.
-func (c *Client) ReadLink(ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool) (*messages.LinkPage, error) {
+func (c *Client) ReadLink(
+	ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool,
+) (*messages.LinkPage, error) {
 	r, err := consult[*messages.ReadLinkReply](ctx, c, "read link", &messages.ReadLink{
 		Header: &messages.Header{CheckedOnly: true}, Ref: ref, Query: query, AsMaster: asMaster,
 	})
@@ -24,6 +26,7 @@ func (c *Client) ChangeLink(ctx context.Context, change *messages.ChangeLink) (*
 // PutGroup stores up to model.MaxBatchGroupItems files whose content is in memory, and returns the outcome of each. The
 // caller bounds that memory, and must not change it afterwards.
 func (c *Client) PutGroup(ctx context.Context, puts []*messages.Put) ([]*messages.PutReply, error) {
-	r, err := consult[*messages.PutBatchReply](ctx, c, "put", &messages.PutBatch{Header: &messages.Header{}, Items: puts})
+	r, err := consult[*messages.PutBatchReply](ctx, c, "put",
+		&messages.PutBatch{Header: &messages.Header{}, Items: puts})
 	return r.GetItems(), err
 }

@@ -12,7 +12,8 @@ import (
 const (
 	// localPatience is how long a read of this node's disk may take if other members have the content, too.
 	localPatience = time.Second
-	// localPause is how long after its last answer a disk counts as working, and how often a hanging one is tried again.
+	// localPause is how long after its last answer a disk counts as working, and how often a hanging one is tried
+	// again.
 	localPause = time.Second
 )
 

@@ -147,7 +147,8 @@ func (c *Client) ReadExtent(ctx context.Context, e *messages.Extent, from, to ui
 	case askErr != nil || there && slices.Equal(now.members, known.members) && !now.hasLost(e):
 		return dst, err
 	case !there:
-		return dst, model.Errorf(model.CodeNotFound, "read", "volume %d was given up; what it held is elsewhere", e.Volume)
+		return dst, model.Errorf(model.CodeNotFound, "read",
+			"volume %d was given up; what it held is elsewhere", e.Volume)
 	}
 	return c.readMembers(ctx, now, e, from, to, dst)
 }
@@ -159,7 +160,9 @@ func (h held) hasLost(e *messages.Extent) bool {
 
 // refreshMembers reads a volume's row again. there is false if the volume was dropped.
 func (c *Client) refreshMembers(ctx context.Context, volume uint64) (now held, there bool, err error) {
-	r, err := consult[*messages.DescribeVolumesReply](ctx, c, "read", &messages.DescribeVolumes{Header: &messages.Header{}, Volumes: []uint64{volume}})
+	r, err := consult[*messages.DescribeVolumesReply](ctx, c, "read", &messages.DescribeVolumes{
+		Header: &messages.Header{}, Volumes: []uint64{volume},
+	})
 	switch {
 	case err != nil:
 		return held{}, false, err
@@ -174,7 +177,9 @@ func (c *Client) refreshMembers(ctx context.Context, volume uint64) (now held, t
 }
 
 // readMembers reads from this node's copy if it has one, then from the other members.
-func (c *Client) readMembers(ctx context.Context, known held, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
+func (c *Client) readMembers(
+	ctx context.Context, known held, e *messages.Extent, from, to uint64, dst []byte,
+) ([]byte, error) {
 	if known.hasLost(e) {
 		return dst, model.Errorf(model.CodeCorrupt, "read",
 			"a piece of the file was lost with the only disk that held it; delete the file or store it again")
@@ -184,7 +189,8 @@ func (c *Client) readMembers(ctx context.Context, known held, e *messages.Extent
 	if len(members) == 0 || slices.Contains(members, c.cfg.Node) {
 		out, err := c.readHere(e, from, to, dst, len(members) > 1)
 		code := model.CodeOf(err)
-		if err == nil || code == model.CodeInvalidArgument || len(members) == 0 || len(members) == 1 && code != model.CodeCorrupt {
+		if err == nil || code == model.CodeInvalidArgument || len(members) == 0 ||
+			len(members) == 1 && code != model.CodeCorrupt {
 			return out, err
 		}
 		failed[c.cfg.Node] = err
@@ -205,7 +211,9 @@ func (c *Client) readMembers(ctx context.Context, known held, e *messages.Extent
 		patience time.Duration
 	}{{here, firstPatience}, {away, awayPatience}, {here, lastPatience}} {
 		for _, node := range round.nodes {
-			out, err := c.readFrom(ctx, node, round.patience, &messages.ReadExtent{Header: &messages.Header{}, Extent: e, From: from, To: to}, dst)
+			out, err := c.readFrom(ctx, node, round.patience, &messages.ReadExtent{
+				Header: &messages.Header{}, Extent: e, From: from, To: to,
+			}, dst)
 			if err == nil || ctx.Err() != nil {
 				return out, err
 			}
@@ -218,7 +226,9 @@ func (c *Client) readMembers(ctx context.Context, known held, e *messages.Extent
 }
 
 // readFrom reads from the worker of another node.
-func (c *Client) readFrom(ctx context.Context, node string, patience time.Duration, msg *messages.ReadExtent, dst []byte) ([]byte, error) {
+func (c *Client) readFrom(
+	ctx context.Context, node string, patience time.Duration, msg *messages.ReadExtent, dst []byte,
+) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	answer, err := c.cfg.Asker.Ask(ctx, c.cfg.Worker(model.NodeID(node)), msg)
@@ -232,14 +242,17 @@ func (c *Client) readFrom(ctx context.Context, node string, patience time.Durati
 	case r.Error != nil:
 		return dst, r.Error.Err("read")
 	case uint64(len(r.Body)) != msg.To-msg.From:
-		return dst, model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body), msg.To-msg.From)
+		return dst, model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body),
+			msg.To-msg.From)
 	}
 	return append(dst, r.Body...), nil
 }
 
 // ReadAside reads an extent from any copy of its volume that a node still has, including copies in quarantine.
 func (c *Client) ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error) {
-	return c.readFrom(ctx, node, lastPatience, &messages.ReadExtent{Header: &messages.Header{}, Extent: e, To: e.BodyBytes, Aside: true}, nil)
+	return c.readFrom(ctx, node, lastPatience, &messages.ReadExtent{
+		Header: &messages.Header{}, Extent: e, To: e.BodyBytes, Aside: true,
+	}, nil)
 }
 
 // failures has the newest error of each member of a volume.
@@ -266,12 +279,18 @@ func unreadable(e *messages.Extent, members []string, failed failures) error {
 	var said *model.Error
 	switch {
 	case len(damaged) == len(members):
-		said = model.Errorf(model.CodeCorrupt, "read", "every copy of a piece of the file is damaged (volume %d on %s); delete the file or store it again", e.Volume, strings.Join(damaged, ", "))
+		said = model.Errorf(model.CodeCorrupt, "read",
+			"every copy of a piece of the file is damaged (volume %d on %s); delete the file or store it again",
+			e.Volume, strings.Join(damaged, ", "))
 	case len(away) > 0:
-		said = model.Errorf(model.CodeUnavailable, "read", "a piece of the file is on %s, which cannot be reached now (volume %d); it can be read again when that worker is back",
+		said = model.Errorf(model.CodeUnavailable, "read",
+			"a piece of the file is on %s, which cannot be reached now (volume %d); "+
+				"it can be read again when that worker is back",
 			strings.Join(away, " or "), e.Volume).With("workers", strings.Join(away, ","))
 	default:
-		said = model.Errorf(model.CodeUnavailable, "read", "no copy of a piece of the file is whole at the moment (volume %d): %s behind", e.Volume, strings.Join(behind, ", "))
+		said = model.Errorf(model.CodeUnavailable, "read",
+			"no copy of a piece of the file is whole at the moment (volume %d): %s behind", e.Volume,
+			strings.Join(behind, ", "))
 	}
 	said.Err = errors.Join(all...)
 	return said

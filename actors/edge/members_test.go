@@ -32,9 +32,11 @@ func (s slowMember) Ask(ctx context.Context, _ *actor.PID, msg messages.Headed) 
 }
 
 func (s slowMember) read(t *testing.T) ([]byte, error) {
-	c := New(Config{Asker: s, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute, BodyCredit: 64 << 20,
-		Worker: func(node model.NodeID) *actor.PID { return actor.NewPID(string(node), "worker") }})
-	c.holders.learn([]*messages.VolumeRow{{Id: 3, Members: []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2"}}}}, nil)
+	c := New(Config{Asker: s, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute,
+		BodyCredit: 64 << 20,
+		Worker:     func(node model.NodeID) *actor.PID { return actor.NewPID(string(node), "worker") }})
+	c.holders.learn([]*messages.VolumeRow{{Id: 3, Members: []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2"}}}},
+		nil)
 	return c.ReadExtent(t.Context(), &messages.Extent{Volume: 3, BodyBytes: 10}, 0, 10, nil)
 }
 
@@ -70,12 +72,16 @@ func TestUnreadable_IsCorruptOnlyWhenEveryCopyIsDamaged(t *testing.T) {
 		code model.Code
 		said string
 	}{
-		{damaged, damaged, model.CodeCorrupt, "every copy of a piece of the file is damaged (volume 3 on n-1, n-2); delete the file or store it again"},
-		{damaged, away, model.CodeUnavailable, "a piece of the file is on n-2, which cannot be reached now (volume 3); it can be read again when that worker is back"},
+		{damaged, damaged, model.CodeCorrupt,
+			"every copy of a piece of the file is damaged (volume 3 on n-1, n-2); delete the file or store it again"},
+		{damaged, away, model.CodeUnavailable, "a piece of the file is on n-2, which cannot be reached now (volume " +
+			"3); it can be read again when that worker is back"},
 		{away, behind, model.CodeUnavailable, "a piece of the file is on n-1, which cannot be reached now"},
 		{away, away, model.CodeUnavailable, "a piece of the file is on n-1 or n-2, which"},
-		{behind, behind, model.CodeUnavailable, "no copy of a piece of the file is whole at the moment (volume 3): n-1, n-2 behind"},
-		{damaged, behind, model.CodeUnavailable, "no copy of a piece of the file is whole at the moment (volume 3): n-2 behind"},
+		{behind, behind, model.CodeUnavailable,
+			"no copy of a piece of the file is whole at the moment (volume 3): n-1, n-2 behind"},
+		{damaged, behind, model.CodeUnavailable,
+			"no copy of a piece of the file is whole at the moment (volume 3): n-2 behind"},
 	} {
 		err := unreadable(&messages.Extent{Volume: 3}, []string{"n-1", "n-2"}, failures{"n-1": c.a, "n-2": c.b})
 		assert.Equal(t, c.code, model.CodeOf(err), c.said)

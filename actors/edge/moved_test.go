@@ -66,7 +66,9 @@ func (f *fakeCluster) Ask(ctx context.Context, to *actor.PID, msg messages.Heade
 		}
 		content, ok := f.held[to.Id][m.Extent.Volume]
 		if !ok {
-			return &messages.ReadExtentReply{Error: &messages.Error{Code: string(model.CodeUnavailable), Message: "not on this node"}}, nil
+			return &messages.ReadExtentReply{Error: &messages.Error{
+				Code: string(model.CodeUnavailable), Message: "not on this node",
+			}}, nil
 		}
 		return &messages.ReadExtentReply{Body: content[m.From:m.To], Node: to.Id}, nil
 	}
@@ -112,11 +114,13 @@ func TestReadExtent_AsksOnceAndSaysWhatItKnows(t *testing.T) {
 		change func(*fakeCluster)
 		code   model.Code
 	}{
-		"the members are the same": {func(f *fakeCluster) { f.volumes[7] = on(7, "n-2", "n-3") }, model.CodeUnavailable},
-		"the new ones fail, too":   {func(f *fakeCluster) { f.volumes[7] = on(7, "n-5") }, model.CodeUnavailable},
-		"it was dropped":           {func(*fakeCluster) {}, model.CodeNotFound},
-		"nobody can say so":        {func(f *fakeCluster) { f.unchecked = true }, model.CodeUnavailable},
-		"there is no answer":       {func(f *fakeCluster) { f.down = true }, model.CodeUnavailable},
+		"the members are the same": {func(f *fakeCluster) {
+			f.volumes[7] = on(7, "n-2", "n-3")
+		}, model.CodeUnavailable},
+		"the new ones fail, too": {func(f *fakeCluster) { f.volumes[7] = on(7, "n-5") }, model.CodeUnavailable},
+		"it was dropped":         {func(*fakeCluster) {}, model.CodeNotFound},
+		"nobody can say so":      {func(f *fakeCluster) { f.unchecked = true }, model.CodeUnavailable},
+		"there is no answer":     {func(f *fakeCluster) { f.down = true }, model.CodeUnavailable},
 		"it was lost in the meantime": {func(f *fakeCluster) {
 			f.volumes[7] = on(7, "n-2", "n-3")
 			f.volumes[7].Lost = []*messages.LostRange{{To: 100}}
@@ -177,7 +181,9 @@ func TestExtentReader_GoesOnWhereTheContentIsNow(t *testing.T) {
 				f.compact()
 			}
 		}
-		r := &extentReader{ctx: t.Context(), client: c, tenant: "default", path: "/a", version: 5, extents: s.Row.Extents}
+		r := &extentReader{
+			ctx: t.Context(), client: c, tenant: "default", path: "/a", version: 5, extents: s.Row.Extents,
+		}
 		out, err := io.ReadAll(iotest.OneByteReader(io.LimitReader(r, 1000)))
 		require.NoError(t, err, "compacted at read %d", at)
 		assert.Equal(t, string(whole), string(out), "compacted at read %d", at)
@@ -200,7 +206,8 @@ func TestExtentReader_DoesNotMixTwoVersions(t *testing.T) {
 
 func TestReadExtent_DoesNotWaitForAHolderThatIsKnownToBeAway(t *testing.T) {
 	f := &fakeCluster{
-		volumes: map[uint64]*messages.VolumeRow{7: on(7, "n-2"), 8: on(8, "n-2", "n-3")}, silent: map[string]bool{"n-2": true}, away: []string{"n-2"},
+		volumes: map[uint64]*messages.VolumeRow{7: on(7, "n-2"), 8: on(8, "n-2", "n-3")},
+		silent:  map[string]bool{"n-2": true}, away: []string{"n-2"},
 		held: map[string]map[uint64][]byte{"n-2": {7: []byte("content")}, "n-3": {8: []byte("content")}},
 	}
 	c := f.client()

@@ -27,9 +27,12 @@ func (c *Client) Put(ctx context.Context, req *model.PutRequest) (*messages.PutR
 }
 
 // put stores a body, with memory from a part of the credit.
-func (c *Client) put(ctx context.Context, req *model.PutRequest, modified int64, from credit.Part) (*messages.PutReply, error) {
+func (c *Client) put(
+	ctx context.Context, req *model.PutRequest, modified int64, from credit.Part,
+) (*messages.PutReply, error) {
 	if req.Size > model.MaxContentBytes {
-		return nil, model.Errorf(model.CodeTooLarge, "put", "a file may have at most %d bytes", int64(model.MaxContentBytes))
+		return nil, model.Errorf(model.CodeTooLarge, "put",
+			"a file may have at most %d bytes", int64(model.MaxContentBytes))
 	}
 	if err := c.checkTier(ctx, req.Tier); err != nil {
 		return nil, err
@@ -45,12 +48,13 @@ func (c *Client) put(ctx context.Context, req *model.PutRequest, modified int64,
 
 func attributes(req *model.PutRequest, modified int64) *messages.FileAttributes {
 	f := &messages.FileAttributes{
-		Tenant: req.Tenant, Path: req.Path, Tier: uint32(req.Placed), TierAsked: uint32(req.Tier), ContentType: req.ContentType, Meta: req.Meta, ModifiedUnixMs: modified,
+		Tenant: req.Tenant, Path: req.Path, Tier: uint32(req.Placed), TierAsked: uint32(req.Tier),
+		ContentType: req.ContentType, Meta: req.Meta, ModifiedUnixMs: modified,
 	}
 	if req.MustNotExist || req.MustExist || req.IfMatch || req.Source != "" {
 		f.Conditions = &messages.Conditions{
-			MustNotExist: req.MustNotExist, MustExist: req.MustExist, Versions: req.Versions, Source: req.Source, SourceVersion: req.SourceVersion,
-			SameContent: req.SameContent,
+			MustNotExist: req.MustNotExist, MustExist: req.MustExist, Versions: req.Versions, Source: req.Source,
+			SourceVersion: req.SourceVersion, SameContent: req.SameContent,
 		}
 		if req.IfMatch && !req.MustExist && len(req.Versions) == 0 {
 			f.Conditions.Versions = []uint64{0} // a version no file has: never matches
@@ -111,9 +115,11 @@ func (p *putting) read(ctx context.Context) (err error) {
 		p.size += int64(n)
 		switch {
 		case p.req.Size >= 0 && p.size > p.req.Size:
-			return model.Errorf(model.CodeInvalidArgument, "read body", "the body is longer than the %d bytes declared", p.req.Size)
+			return model.Errorf(model.CodeInvalidArgument, "read body",
+				"the body is longer than the %d bytes declared", p.req.Size)
 		case p.size > model.MaxContentBytes:
-			return model.Errorf(model.CodeTooLarge, "read body", "a file may have at most %d bytes", int64(model.MaxContentBytes))
+			return model.Errorf(model.CodeTooLarge, "read body",
+				"a file may have at most %d bytes", int64(model.MaxContentBytes))
 		case errors.Is(err, io.EOF):
 			return p.checkEnd()
 		case err != nil:
@@ -129,7 +135,8 @@ func (p *putting) expectEnd() error {
 	var one [1]byte
 	n, err := io.ReadFull(p.req.Body, one[:]) // a read of nothing is not the end: a trailer may follow
 	if n > 0 {
-		return model.Errorf(model.CodeInvalidArgument, "read body", "the body is longer than the %d bytes declared", p.req.Size)
+		return model.Errorf(model.CodeInvalidArgument, "read body",
+			"the body is longer than the %d bytes declared", p.req.Size)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return bodyError(err)
@@ -139,11 +146,13 @@ func (p *putting) expectEnd() error {
 
 func (p *putting) checkEnd() error {
 	if p.req.Size >= 0 && p.size != p.req.Size {
-		return model.Errorf(model.CodeInvalidArgument, "read body", "the body ended after %d of %d bytes; nothing was stored", p.size, p.req.Size)
+		return model.Errorf(model.CodeInvalidArgument, "read body",
+			"the body ended after %d of %d bytes; nothing was stored", p.size, p.req.Size)
 	}
 	if want := p.req.Checksum; want != nil && *want != p.crc {
 		return model.Errorf(model.CodeInvalidArgument, "read body",
-			"the body has crc32c %08x but %08x was announced; nothing was stored", p.crc, *want).With("computed_crc32c", fmt.Sprintf("%08x", p.crc))
+			"the body has crc32c %08x but %08x was announced; nothing was stored", p.crc, *want).
+			With("computed_crc32c", fmt.Sprintf("%08x", p.crc))
 	}
 	return nil
 }
@@ -154,7 +163,8 @@ func bodyError(err error) error {
 		return err
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return model.Errorf(model.CodeInvalidArgument, "read body", "the body ended before its declared length; nothing was stored")
+		return model.Errorf(model.CodeInvalidArgument, "read body",
+			"the body ended before its declared length; nothing was stored")
 	}
 	return model.Errorf(model.CodeInvalidArgument, "read body", "the body could not be read: %w", err)
 }
@@ -171,15 +181,16 @@ func (p *putting) flush(ctx context.Context) error {
 	}
 	p.sendPart(ctx)
 	var err error
-	// This wait ends, because parts under way return their credit when they are durable. A body in several parts is a large
-	// one, whatever length was declared.
+	// This wait ends, because parts under way return their credit when they are durable. A body in several parts is a
+	// large one, whatever length was declared.
 	p.buf, err = p.client.credit.acquire(ctx, credit.Shared, classFor(min(p.remaining(), 64<<10)))
 	return err
 }
 
 // open begins an upload. Without a master it waits for one.
 func (p *putting) open(ctx context.Context) error {
-	r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload", &messages.OpenUpload{Header: &messages.Header{}, File: p.file})
+	r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
+		&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 	if err == nil {
 		p.upload, p.uploads = r.Upload, true
 	}

@@ -19,13 +19,15 @@ func (c *Client) Extents(ctx context.Context, tenant, path string, row *messages
 	extents := make([]*messages.Extent, 0, min(row.ManifestExtents, 1<<20))
 	for uint64(len(extents)) < row.ManifestExtents {
 		r, err := consult[*messages.ReadManifestReply](ctx, c, "read manifest", &messages.ReadManifest{
-			Header: &messages.Header{}, Tenant: tenant, Path: path, Version: row.Version, VersionId: row.VersionID(), First: uint64(len(extents)),
+			Header: &messages.Header{}, Tenant: tenant, Path: path, Version: row.Version, VersionId: row.VersionID(),
+			First: uint64(len(extents)),
 		})
 		if err != nil {
 			return nil, err
 		}
 		if len(r.Extents) == 0 {
-			return nil, model.Errorf(model.CodeCorrupt, "read manifest", "the manifest of %s ends after %d of %d extents", path, len(extents), row.ManifestExtents)
+			return nil, model.Errorf(model.CodeCorrupt, "read manifest",
+				"the manifest of %s ends after %d of %d extents", path, len(extents), row.ManifestExtents)
 		}
 		c.holders.learn(r.Volumes, r.Away)
 		if err := checkLost(path, r.Extents, r.Volumes); err != nil {
@@ -100,7 +102,9 @@ func (c *Client) copyOnce(ctx context.Context, tenant, from, to string, overwrit
 
 // CopyVersion stores the content of one version of a file as req says, with the modification time of that version. It
 // returns source_changed if the file has another version by now.
-func (c *Client) CopyVersion(ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest) (*messages.PutReply, error) {
+func (c *Client) CopyVersion(
+	ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest,
+) (*messages.PutReply, error) {
 	req.Source, req.SourceVersion = from, row.Version
 	return c.putFrom(ctx, req.Tenant, from, row, req, row.ModifiedUnixMs)
 }
@@ -118,23 +122,32 @@ func rewrite(tenant, path string, row *messages.FileRow, tier model.Tier) *model
 }
 
 // putFrom stores req with the content of an existing version.
-func (c *Client) putFrom(ctx context.Context, tenant, from string, row *messages.FileRow, req *model.PutRequest, modified int64) (*messages.PutReply, error) {
+func (c *Client) putFrom(
+	ctx context.Context, tenant, from string, row *messages.FileRow, req *model.PutRequest, modified int64,
+) (*messages.PutReply, error) {
 	extents, err := c.Extents(ctx, tenant, from, row)
 	if err != nil {
 		return nil, err
 	}
-	req.Body = &extentReader{ctx: ctx, client: c, tenant: tenant, path: from, version: row.Version, id: row.VersionID(), extents: extents}
-	return c.put(ctx, req, modified, max(credit.Small, credit.For(req.Size))) // the content comes from other nodes, perhaps slowly
+	req.Body = &extentReader{
+		ctx: ctx, client: c, tenant: tenant, path: from, version: row.Version, id: row.VersionID(), extents: extents,
+	}
+	// the content comes from other nodes, perhaps slowly
+	return c.put(ctx, req, modified, max(credit.Small, credit.For(req.Size)))
 }
 
 // Content returns a reader of the verified content of one version of a file, from byte from on. Reads fail with
 // source_changed if the file has another version by now and the old content is gone. They end with ctx.
-func (c *Client) Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error) {
+func (c *Client) Content(
+	ctx context.Context, tenant, path string, row *messages.FileRow, from uint64,
+) (io.Reader, error) {
 	extents, err := c.Extents(ctx, tenant, path, row)
 	if err != nil {
 		return nil, err
 	}
-	r := &extentReader{ctx: ctx, client: c, tenant: tenant, path: path, version: row.Version, id: row.VersionID(), extents: extents}
+	r := &extentReader{
+		ctx: ctx, client: c, tenant: tenant, path: path, version: row.Version, id: row.VersionID(), extents: extents,
+	}
 	for r.next < len(extents) && from >= extents[r.next].BodyBytes {
 		from -= extents[r.next].BodyBytes
 		r.next++
@@ -169,7 +182,8 @@ func (r *extentReader) Read(p []byte) (int, error) {
 			out, err = r.client.ReadExtent(r.ctx, r.extents[r.next], r.at, to, p[:0])
 		}
 		if model.CodeOf(err) == model.CodeNotFound {
-			err = model.Errorf(model.CodeUnavailable, "copy", "the content of %s is being moved; try again: %w", r.path, err)
+			err = model.Errorf(model.CodeUnavailable, "copy",
+				"the content of %s is being moved; try again: %w", r.path, err)
 		}
 	}
 	if err != nil {
@@ -181,7 +195,9 @@ func (r *extentReader) Read(p []byte) (int, error) {
 
 // resolve looks up where the extents of the version are now.
 func (r *extentReader) resolve() error {
-	s, err := r.client.stat(r.ctx, &messages.Stat{Header: &messages.Header{CheckedOnly: true}, Tenant: r.tenant, Path: r.path, VersionId: r.id})
+	s, err := r.client.stat(r.ctx, &messages.Stat{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: r.tenant, Path: r.path, VersionId: r.id,
+	})
 	if model.CodeOf(err) == model.CodeNotFound {
 		s, err = r.client.statChecked(r.ctx, r.tenant, r.path) // was the file replaced, or deleted?
 	}
@@ -189,14 +205,16 @@ func (r *extentReader) resolve() error {
 		return err
 	}
 	if s.Row.Version != r.version {
-		return model.Errorf(model.CodeConflict, "copy", "%s was replaced while it was read; try again", r.path).With(model.DetailReason, "source_changed")
+		return model.Errorf(model.CodeConflict, "copy", "%s was replaced while it was read; try again", r.path).
+			With(model.DetailReason, "source_changed")
 	}
 	extents, err := r.client.Extents(r.ctx, r.tenant, r.path, s.Row)
 	switch {
 	case err != nil:
 		return err
 	case len(extents) != len(r.extents):
-		return model.Errorf(model.CodeInternal, "copy", "version %d of %s has %d extents in place of %d", r.version, r.path, len(extents), len(r.extents))
+		return model.Errorf(model.CodeInternal, "copy",
+			"version %d of %s has %d extents in place of %d", r.version, r.path, len(extents), len(r.extents))
 	}
 	r.extents = extents
 	return nil
@@ -210,7 +228,8 @@ const retierFilesPerCall = 10_000
 func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.RetierResult, error) {
 	out := &model.RetierResult{}
 	if !req.Tier.Valid() {
-		return nil, model.Errorf(model.CodeInvalidArgument, "retier", "tier %d does not exist; there are 1, 2 and 3", req.Tier)
+		return nil, model.Errorf(model.CodeInvalidArgument, "retier",
+			"tier %d does not exist; there are 1, 2 and 3", req.Tier)
 	}
 	if err := c.checkTier(ctx, req.Tier); err != nil {
 		return nil, err
@@ -225,7 +244,8 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 	after := req.After
 	for seen := 0; seen < retierFilesPerCall; {
 		page, err := c.List(ctx, &messages.List{
-			Header: &messages.Header{CheckedOnly: true}, Tenant: req.Tenant, Prefix: req.Prefix, After: after, Limit: model.MaxListLimit,
+			Header: &messages.Header{CheckedOnly: true}, Tenant: req.Tenant, Prefix: req.Prefix, After: after,
+			Limit: model.MaxListLimit,
 		})
 		if err != nil {
 			return nil, err
@@ -249,7 +269,9 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 	return out, nil
 }
 
-func (c *Client) retierOne(ctx context.Context, req *model.RetierRequest, path string, row *messages.FileRow, out *model.RetierResult) error {
+func (c *Client) retierOne(
+	ctx context.Context, req *model.RetierRequest, path string, row *messages.FileRow, out *model.RetierResult,
+) error {
 	if model.InRecordsDir(path) {
 		return nil // the parts of an upload must stay in the tier of their object
 	}

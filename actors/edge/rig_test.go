@@ -77,7 +77,9 @@ func start(t *testing.T, dir string, credit int64, change ...func(*actors.Option
 }
 
 // startOn is start with something between the node and its disk.
-func startOn(t *testing.T, dir string, credit int64, between func(vfs.FS) vfs.FS, change ...func(*actors.Options)) (n *node, stop func()) {
+func startOn(
+	t *testing.T, dir string, credit int64, between func(vfs.FS) vfs.FS, change ...func(*actors.Options),
+) (n *node, stop func()) {
 	t.Helper()
 	disk, err := vfs.NewDirFS(dir)
 	require.NoError(t, err)
@@ -85,13 +87,15 @@ func startOn(t *testing.T, dir string, credit int64, between func(vfs.FS) vfs.FS
 	data, err := actors.OpenData(fs, rand.Reader, false)
 	require.NoError(t, err)
 	rt, err := live.New(live.Config{
-		Node: data.Dir.Identity().NodeID, Incarnation: data.Dir.Identity().Incarnation, FS: fs, Log: slog.New(slog.DiscardHandler),
+		Node: data.Dir.Identity().NodeID, Incarnation: data.Dir.Identity().Incarnation, FS: fs,
+		Log:         slog.New(slog.DiscardHandler),
 		StopTimeout: stopIn, OnHalt: func(reason error) { t.Errorf("the node halted: %v", reason) },
 	})
 	require.NoError(t, err)
 	opt := actors.DefaultOptions()
 	opt.ReserveBytes, opt.AppendPatience = 0, appendIn
-	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1 // of the host's disk
+	// of the host's disk
+	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1
 	opt.License = signed.DevelopmentSet(license.Enterprise, time.Now())
 	for _, c := range change {
 		c(&opt)
@@ -108,8 +112,8 @@ func startOn(t *testing.T, dir string, credit int64, between func(vfs.FS) vfs.FS
 	n = &node{data: data}
 	n.Client = edge.New(edge.Config{
 		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, actors.WorkerPath) },
-		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(actors.GatewayPath), Volumes: data.Volumes, BodyCredit: credit,
-		StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" },
+		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(actors.GatewayPath), Volumes: data.Volumes,
+		BodyCredit: credit, StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" },
 	})
 	stopped := false
 	stop = func() {

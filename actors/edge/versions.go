@@ -9,8 +9,12 @@ import (
 
 // StatVersion is Stat for one version of a file, current or old. The id 0 means the current version. A delete marker is
 // not_found, with model.DetailDeleteMarker.
-func (c *Client) StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error) {
-	r, err := c.stat(ctx, &messages.Stat{Header: &messages.Header{}, Tenant: tenant, Path: path, VersionId: id, WithVolumes: withVolumes})
+func (c *Client) StatVersion(
+	ctx context.Context, tenant, path string, id uint64, withVolumes bool,
+) (*messages.StatReply, error) {
+	r, err := c.stat(ctx, &messages.Stat{
+		Header: &messages.Header{}, Tenant: tenant, Path: path, VersionId: id, WithVolumes: withVolumes,
+	})
 	// During an upgrade, an older master answers with the current version.
 	if err == nil && id != 0 && id != model.NullVersion && id != r.Row.VersionID() && id != r.Row.Version {
 		return nil, model.Errorf(model.CodeNotFound, "stat", "%s has no version %d", path, id)
@@ -20,11 +24,15 @@ func (c *Client) StatVersion(ctx context.Context, tenant, path string, id uint64
 
 // SetVersioning creates, changes or removes the versioning rule of a directory.
 func (c *Client) SetVersioning(ctx context.Context, rule *messages.SetVersioning) error {
-	_, err := c.mutate(ctx, "set versioning", &messages.EditVersions{Header: &messages.Header{}, Kind: &messages.EditVersions_Rule{Rule: rule}})
+	_, err := c.mutate(ctx, "set versioning", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Rule{Rule: rule},
+	})
 	return err
 }
 
 // ChangeVersion deletes, restores or labels one version of a file. It returns not_found if there is no such version.
 func (c *Client) ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error) {
-	return c.mutate(ctx, "change version", &messages.EditVersions{Header: &messages.Header{}, Kind: &messages.EditVersions_Version{Version: change}})
+	return c.mutate(ctx, "change version", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Version{Version: change},
+	})
 }

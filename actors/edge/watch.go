@@ -18,7 +18,8 @@ func (c *Client) Events(ctx context.Context, q *messages.EventQuery) (_ *message
 		return r.GetEvents(), r.GetUnchecked(), err
 	}
 	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Catalog, &messages.Lookup{
-		Header: &messages.Header{}, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: question}}},
+		Header: &messages.Header{},
+		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: question}}},
 	})
 	if noActor(err) {
 		return nil, false, model.Errorf(model.CodeUnavailable, op, "%s", why)

@@ -20,11 +20,15 @@ type putBatch struct {
 // Otherwise each item is a separate write: it keeps the order of its path, and fails or is retried on its own.
 func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 	if len(m.Items) == 0 || len(m.Items) > model.MaxBatchGroupItems {
-		ctx.Reply(&messages.PutBatchReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(model.Errorf(model.CodeInvalidArgument, "put",
-			"a batch of %d items; 1 to %d travel together", len(m.Items), model.MaxBatchGroupItems))})
+		ctx.Reply(&messages.PutBatchReply{Header: messages.ReplyHeader(m.Header),
+			Error: messages.FromError(model.Errorf(model.CodeInvalidArgument, "put",
+				"a batch of %d items; 1 to %d travel together", len(m.Items), model.MaxBatchGroupItems))})
 		return
 	}
-	b := &putBatch{from: ctx.Sender(), request: m.Header.GetRequest(), items: make([]*messages.PutReply, len(m.Items)), left: len(m.Items)}
+	b := &putBatch{
+		from: ctx.Sender(), request: m.Header.GetRequest(), items: make([]*messages.PutReply, len(m.Items)),
+		left: len(m.Items),
+	}
 	g.nextID++
 	number := g.nextID
 	for i, item := range m.Items {

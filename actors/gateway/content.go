@@ -86,7 +86,8 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 		o.began = o.since
 		m.Items = append(m.Items, &messages.BeginItem{
 			Item: o.id, Tier: o.file.Tier, Bytes: uint64(len(o.body)), Tenant: o.file.Tenant, Avoid: o.avoid,
-			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch, ReserveOnly: o.opening,
+			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
+			ReserveOnly: o.opening,
 		})
 	}
 	clear(g.begin[len(rest):])
@@ -283,7 +284,8 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 		if o.command == nil {
 			o.command = o.build(o)
 			if o.command == nil {
-				g.fail(ctx, o, model.Errorf(model.CodeConflict, "upload", "an earlier part of the upload failed; begin again"))
+				g.fail(ctx, o,
+					model.Errorf(model.CodeConflict, "upload", "an earlier part of the upload failed; begin again"))
 				continue
 			}
 			o.sequence = g.window.next()

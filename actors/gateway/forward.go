@@ -98,7 +98,8 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 		f := g.forwards[id]
 		lost := g.answerLost(f, now)
 		switch {
-		case f.sent != nil && (lost && f.kind.Effect == messages.RequestEffect_ONCE_ONLY || now.After(f.deadline) && f.kind.Effect != messages.RequestEffect_CHANGES_NOTHING):
+		case f.sent != nil && (lost && f.kind.Effect == messages.RequestEffect_ONCE_ONLY ||
+			now.After(f.deadline) && f.kind.Effect != messages.RequestEffect_CHANGES_NOTHING):
 			delete(g.forwards, id)
 			g.refuseForward(ctx, f, model.Errorf(model.CodeOutcomeUnknown, "ask the master",
 				"the master did not answer, and may have done it; check the result before you repeat it"))
@@ -116,7 +117,8 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 
 // answerLost reports whether the master that received f was replaced at least askPatience ago.
 func (g *Gateway) answerLost(f *forward, now time.Time) bool {
-	if f.sent == nil || !g.master.GetReady() || g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration {
+	if f.sent == nil || !g.master.GetReady() ||
+		g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration {
 		return false
 	}
 	if f.replaced.IsZero() {

@@ -56,7 +56,8 @@ func TestForward_AQuestionIsRefusedBeforeAnOrder(t *testing.T) {
 		r.world.Run(questionPatience + time.Second)
 		for i, q := range all {
 			patience := messages.OperatorRequestOf(q.msg).Patience
-			refused := patience == messages.RequestPatience_BRIEF_IN_ALL || patience == messages.RequestPatience_BRIEF && ready == nil
+			refused := patience == messages.RequestPatience_BRIEF_IN_ALL ||
+				patience == messages.RequestPatience_BRIEF && ready == nil
 			assert.Equal(t, refused, r.heard[uint64(100+i)] != nil, "%s: %s", what, name(q.msg))
 		}
 		r.world.Run(budget)

@@ -69,12 +69,16 @@ type forwardRig struct {
 }
 
 func newForwardRig(t *testing.T) *forwardRig {
-	r := &forwardRig{t: t, world: sim.NewWorld(1, sim.Options{}), asked: make(map[string]string), heard: make(map[uint64]failing), times: make(map[uint64]int)}
+	r := &forwardRig{
+		t: t, world: sim.NewWorld(1, sim.Options{}), asked: make(map[string]string), heard: make(map[uint64]failing),
+		times: make(map[uint64]int),
+	}
 	r.world.Client("here")
 	r.world.Client("there")
 	r.spawn("here", "gateway", func() runtime.Actor {
 		return New(Config{
-			CoordinatorPath: "coordinator", MembershipPath: "membership", RepairPath: "repair", QuotasPath: "quotas", LogPath: "log", CatalogPath: "catalog", MemberPath: "member",
+			CoordinatorPath: "coordinator", MembershipPath: "membership", RepairPath: "repair", QuotasPath: "quotas",
+			LogPath: "log", CatalogPath: "catalog", MemberPath: "member",
 			DefaultBudget: 2 * time.Second,
 		})
 	})
@@ -86,11 +90,15 @@ func newForwardRig(t *testing.T) *forwardRig {
 					return
 				}
 				r.asked[name(m)] = path
-				answer := messages.OperatorRequestOf(m).Refusal(messages.ReplyHeader(m.GetHeader()), &messages.Error{Code: "conflict", Message: "from " + path})
+				answer := messages.OperatorRequestOf(m).Refusal(messages.ReplyHeader(m.GetHeader()),
+					&messages.Error{Code: "conflict", Message: "from " + path})
 				switch {
 				case r.deny > 0:
 					r.deny--
-					ctx.SendBulk(ctx.Sender(), messages.OperatorRequestOf(m).Refusal(messages.ReplyHeader(m.GetHeader()), &messages.Error{Code: "no_master", Message: "the log takes nothing"}))
+					ctx.SendBulk(ctx.Sender(),
+						messages.OperatorRequestOf(m).Refusal(messages.ReplyHeader(m.GetHeader()), &messages.Error{
+							Code: "no_master", Message: "the log takes nothing",
+						}))
 				case r.mute:
 					r.held = append(r.held, answer)
 				default:
@@ -160,7 +168,8 @@ func TestForward_EveryQuestionReachesTheActorThatAnswersItAndComesBack(t *testin
 		answer := r.heard[uint64(100+i)]
 		if assert.NotNil(t, answer, name(q.msg)) {
 			assert.Equal(t, "from "+q.answerer, answer.GetError().GetMessage(), name(q.msg))
-			assert.Equal(t, name(messages.OperatorRequestOf(q.msg).Refusal(nil, nil)), name(answer), "in the form of its own reply")
+			assert.Equal(t, name(messages.OperatorRequestOf(q.msg).Refusal(nil, nil)), name(answer),
+				"in the form of its own reply")
 		}
 	}
 }

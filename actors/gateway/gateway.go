@@ -90,7 +90,8 @@ type sweepDue struct{}
 func New(cfg Config) *Gateway {
 	return &Gateway{
 		cfg: cfg, ops: make(map[uint64]*op), lanes: make(map[string][]*op), uploads: make(map[uint64]*upload),
-		reads: reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64), forwards: make(map[uint64]*forward),
+		reads: reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64),
+		forwards: make(map[uint64]*forward),
 	}
 }
 
@@ -121,8 +122,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onFinishUpload(ctx, m)
 	case *messages.DropUpload:
 		g.onDropUpload(ctx, m)
-	case *messages.Stat, *messages.ReadManifest, *messages.List, *messages.ClusterStatus, *messages.DescribeVolumes, *messages.FindAffected,
-		*messages.ReadLink:
+	case *messages.Stat, *messages.ReadManifest, *messages.List, *messages.ClusterStatus, *messages.DescribeVolumes,
+		*messages.FindAffected, *messages.ReadLink:
 		g.onRead(ctx, m)
 	case *messages.BeginReply:
 		g.onBegun(ctx, m)
@@ -231,12 +232,13 @@ func (g *Gateway) openSession(ctx *runtime.Context) {
 	g.opening = ctx.Now()
 	g.nextID++
 	g.openID = g.nextID
-	ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), &messages.Commit{Header: &messages.Header{}, Commands: []*messages.Command{{
-		Proposal: g.openID, ProposedUnixMs: ctx.WallClock().UnixMilli(),
-		Kind: &messages.Command_OpenSession{OpenSession: &messages.OpenSession{
-			Node: string(ctx.Runtime().Node()), Incarnation: g.cfg.Incarnation,
-		}},
-	}}})
+	ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), &messages.Commit{Header: &messages.Header{},
+		Commands: []*messages.Command{{
+			Proposal: g.openID, ProposedUnixMs: ctx.WallClock().UnixMilli(),
+			Kind: &messages.Command_OpenSession{OpenSession: &messages.OpenSession{
+				Node: string(ctx.Runtime().Node()), Incarnation: g.cfg.Incarnation,
+			}},
+		}}})
 }
 
 func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcome) {
@@ -265,7 +267,8 @@ func (g *Gateway) sessionLost(ctx *runtime.Context) {
 	g.session = 0
 	for _, o := range g.inOrder() {
 		if o.sequence != 0 {
-			g.fail(ctx, o, model.Errorf(model.CodeOutcomeUnknown, "commit", "the session ended while the request was under way; read to see what happened"))
+			g.fail(ctx, o, model.Errorf(model.CodeOutcomeUnknown, "commit",
+				"the session ended while the request was under way; read to see what happened"))
 		}
 	}
 	g.forgetStaged()

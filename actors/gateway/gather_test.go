@@ -26,7 +26,9 @@ func TestPut_ManySmallWritersShareOneGroupAndDoNotWaitLongForOneThatHasGone(t *t
 		require.Len(t, r.commits, writers, "no write waits for longer than its delay")
 		done := &messages.CommitReply{}
 		for _, c := range r.commits {
-			done.Outcomes = append(done.Outcomes, &messages.CommitOutcome{Proposal: c.Proposal, Result: &messages.CommandResult{}})
+			done.Outcomes = append(done.Outcomes, &messages.CommitOutcome{
+				Proposal: c.Proposal, Result: &messages.CommandResult{},
+			})
 		}
 		r.tell(done)
 		r.world.Run(3 * time.Millisecond)

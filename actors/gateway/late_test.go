@@ -25,7 +25,9 @@ func masterOf(term uint64) *messages.MasterReady {
 func TestPut_AVolumeThatAnswersAfterItWasGivenUpIsNotNamed(t *testing.T) {
 	r := newWriteRig(t)
 	r.mute = true
-	r.send(&messages.Put{Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc")})
+	r.send(&messages.Put{
+		Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc"),
+	})
 	for range 100 {
 		if r.world.Run(200 * time.Millisecond); len(r.appends) == 2 {
 			break
@@ -47,7 +49,9 @@ func TestPut_AVolumeThatAnswersAfterItWasGivenUpIsNotNamed(t *testing.T) {
 func TestPut_WhoseTimeEndsWhileItsContentIsOnItsWaySaysThatItsBodyIsInUse(t *testing.T) {
 	r := newWriteRig(t)
 	r.mute = true
-	r.send(&messages.Put{Header: &messages.Header{Request: 7, BudgetMs: 1000}, File: file("/a", 3), Body: []byte("abc")})
+	r.send(&messages.Put{
+		Header: &messages.Header{Request: 7, BudgetMs: 1000}, File: file("/a", 3), Body: []byte("abc"),
+	})
 	r.world.Run(2 * time.Second)
 	require.Len(t, r.appends, 1)
 	require.Len(t, r.heard, 1)
@@ -73,7 +77,9 @@ func TestPut_WhoseContentBecameDurableDuringAFailoverIsCommittedByTheNextMaster(
 func TestPut_AsksAgainForAVolumeWhenTheAnswerWasLost(t *testing.T) {
 	r := newWriteRig(t)
 	r.lost = 1
-	r.send(&messages.Put{Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc")})
+	r.send(&messages.Put{
+		Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc"),
+	})
 	r.world.Run(20 * time.Second)
 	assert.NotEmpty(t, r.commits)
 }
@@ -118,7 +124,8 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 				looked = append(looked, m)
 				reply := &messages.LookupReply{Header: messages.ReplyHeader(m.Header), Applied: 12}
 				for _, it := range m.Items {
-					reply.Answers = append(reply.Answers, messages.RefusedAnswer(it, &messages.Error{Code: "not_found"}))
+					reply.Answers = append(reply.Answers,
+						messages.RefusedAnswer(it, &messages.Error{Code: "not_found"}))
 				}
 				ctx.SendBulk(ctx.Sender(), reply)
 			}
@@ -171,7 +178,9 @@ func TestPut_AGrantThatComesTwiceIsUsedOnce(t *testing.T) {
 
 func TestPut_ACommitWithoutAnAnswerIsRepeatedUnderItsNumber(t *testing.T) {
 	r := newWriteRig(t)
-	r.send(&messages.Put{Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc")})
+	r.send(&messages.Put{
+		Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc"),
+	})
 	r.world.Run(2 * stepPatience)
 	require.GreaterOrEqual(t, len(r.commits), 2, "the master lives, and the answer was lost")
 	assert.Equal(t, r.commits[0].Sequence, r.commits[1].Sequence, "the log answers it, and does not do it twice")

@@ -232,13 +232,17 @@ func patienceOf(s state) time.Duration {
 func (g *Gateway) late(o *op) error {
 	switch {
 	case o.sequence != 0:
-		return model.Errorf(model.CodeOutcomeUnknown, "commit", "the time ran out before the outcome was known; read to see what happened, or repeat with the same Idempotency-Key")
+		return model.Errorf(model.CodeOutcomeUnknown, "commit",
+			"the time ran out before the outcome was known; read to see what happened, or repeat with the same "+
+				"Idempotency-Key")
 	case o.refusal != nil:
 		return o.refusal
 	case !g.serving():
-		return model.Errorf(model.CodeNoMaster, "queue", "there was no master within the time allowed; nothing was stored")
+		return model.Errorf(model.CodeNoMaster, "queue",
+			"there was no master within the time allowed; nothing was stored")
 	}
-	return model.Errorf(model.CodeDeadlineExceeded, "queue", "the time ran out before the write could be committed; nothing was stored")
+	return model.Errorf(model.CodeDeadlineExceeded, "queue",
+		"the time ran out before the write could be committed; nothing was stored")
 }
 
 // resendAll repeats every step under way to a new master.

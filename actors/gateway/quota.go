@@ -62,5 +62,6 @@ func (g *Gateway) releaseQuota(ctx *runtime.Context, write uint64, reserved *boo
 		return
 	}
 	*reserved = false
-	ctx.Send(g.onMasterNode(ctx, g.cfg.CoordinatorPath), &messages.ReleaseQuota{Session: g.session, Writes: []uint64{write}})
+	ctx.Send(g.onMasterNode(ctx, g.cfg.CoordinatorPath),
+		&messages.ReleaseQuota{Session: g.session, Writes: []uint64{write}})
 }

@@ -21,7 +21,10 @@ func TestQuota_WhatWasReservedForAWriteThatHasEndedIsReleased(t *testing.T) {
 	world.Client("here")
 	world.Client("there")
 	r.spawn("here", "gateway", func() runtime.Actor {
-		return New(Config{CoordinatorPath: "coordinator", LogPath: "log", CatalogPath: "catalog", MemberPath: "member", DefaultBudget: 2 * time.Second, QueueBytes: 1 << 20})
+		return New(Config{
+			CoordinatorPath: "coordinator", LogPath: "log", CatalogPath: "catalog", MemberPath: "member",
+			DefaultBudget: 2 * time.Second, QueueBytes: 1 << 20,
+		})
 	})
 	var begun []*messages.BeginItem
 	var released []*messages.ReleaseQuota
@@ -31,14 +34,21 @@ func TestQuota_WhatWasReservedForAWriteThatHasEndedIsReleased(t *testing.T) {
 			case *messages.Commit:
 				for _, cmd := range m.Commands {
 					assert.NotNil(t, cmd.GetOpenSession())
-					ctx.Reply(&messages.CommitReply{Outcomes: []*messages.CommitOutcome{{Proposal: cmd.Proposal, Result: &messages.CommandResult{Id: 5}}}})
+					ctx.Reply(&messages.CommitReply{
+						Outcomes: []*messages.CommitOutcome{
+							{Proposal: cmd.Proposal, Result: &messages.CommandResult{Id: 5}},
+						},
+					})
 				}
 			case *messages.Begin:
 				require.EqualValues(t, 5, m.Session)
 				begun = append(begun, m.Items...)
 				reply := &messages.BeginReply{Header: messages.ReplyHeader(m.Header)}
 				for _, item := range m.Items { // refused for good, and then a late word of the first try
-					reply.Grants = append(reply.Grants, &messages.BeginGrant{Item: item.Item, Error: &messages.Error{Code: "quota_exceeded", Message: "full"}},
+					reply.Grants = append(reply.Grants,
+						&messages.BeginGrant{
+							Item: item.Item, Error: &messages.Error{Code: "quota_exceeded", Message: "full"},
+						},
 						&messages.BeginGrant{Item: item.Item, Reserved: true, Write: item.Write})
 				}
 				ctx.Reply(reply)
@@ -54,7 +64,10 @@ func TestQuota_WhatWasReservedForAWriteThatHasEndedIsReleased(t *testing.T) {
 			case *actor.Started:
 				to := ctx.Runtime().Local("gateway")
 				ctx.Send(to, master())
-				ctx.Request(to, &messages.Put{Header: &messages.Header{Request: 1}, Body: []byte("abc"), File: &messages.FileAttributes{Tenant: "a", Path: "/x", SizeBytes: 3}})
+				ctx.Request(to, &messages.Put{
+					Header: &messages.Header{Request: 1}, Body: []byte("abc"),
+					File: &messages.FileAttributes{Tenant: "a", Path: "/x", SizeBytes: 3},
+				})
 			case *messages.PutReply:
 				answers = append(answers, m)
 			}

@@ -106,7 +106,8 @@ func (g *Gateway) checkLinkRead(ctx *runtime.Context, m *messages.ReadLink) erro
 // batchSize returns how many of the waiting reads fit into one message.
 func batchSize(waiting []*read) int {
 	waiting = waiting[:min(len(waiting), maxReadsBatch)]
-	at := slices.IndexFunc(waiting, func(r *read) bool { return r.item.GetLink() != nil }) // it may be large, and goes alone
+	// it may be large, and goes alone
+	at := slices.IndexFunc(waiting, func(r *read) bool { return r.item.GetLink() != nil })
 	if at < 0 {
 		return len(waiting)
 	}
@@ -182,7 +183,9 @@ func (g *Gateway) recallReads() {
 
 // lookup sends the batch to a catalog, which answers once it has applied the index at.
 func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID, at uint64) {
-	ask := &messages.Lookup{Header: &messages.Header{Request: b.id}, MinApplied: at, Items: make([]*messages.LookupItem, len(b.items))}
+	ask := &messages.Lookup{
+		Header: &messages.Header{Request: b.id}, MinApplied: at, Items: make([]*messages.LookupItem, len(b.items)),
+	}
 	for i, r := range b.items {
 		ask.Items[i] = r.item
 	}
@@ -229,7 +232,8 @@ func mark(a *messages.LookupAnswer) {
 	case *messages.LookupAnswer_Stat:
 		if k.Stat.Unchecked = true; k.Stat.Error.GetCode() == string(model.CodeNotFound) {
 			k.Stat.Error = messages.FromError(model.Errorf(model.CodeNoMaster, "stat",
-				"this node has no such file, but it has lost the master, so its list of files may be out of date; try again, or ask another node").
+				"this node has no such file, but it has lost the master, so its list of files may be out of date; "+
+					"try again, or ask another node").
 				With(model.DetailConsistency, model.ConsistencyUnchecked))
 		}
 	case *messages.LookupAnswer_Manifest:

@@ -60,6 +60,19 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	}
 	// The warnings of the licence say what to do.
 	degraded = degraded || license.EndCostsCopies(s.GetCluster().GetLicense(), license.CountWorkers(s.Workers))
+	degraded = warnOfWorkers(s) || degraded
+	if s.State == "healthy" && allFull(s) {
+		degraded = true
+		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(
+			"every disk is nearly full, and only small writes succeed; delete files, or add capacity or a worker"))
+	}
+	if degraded && s.State == "healthy" {
+		s.State = "degraded"
+	}
+}
+
+// warnOfWorkers adds the warnings about workers and their disks. It reports whether they degrade the cluster.
+func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
 	for _, c := range s.Capacity {
 		s.Warnings = append(s.Warnings, warning.In(c)...)
 		degraded = degraded || slices.ContainsFunc(c.Warnings, warning.IsCritical)
@@ -72,8 +85,10 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		if len(c.SlowDisks) > 0 {
 			degraded = true
 			s.Warnings = append(s.Warnings, warning.DiskSlow.Newf(
-				"the disk of %s is much slower than the others; new data goes to other workers as long as there are enough of them. "+
-					"Look for errors of the disk and for other load on it; it is used again when it is fast again. If it stays slow, replace it: 'tiercel drain WORKER', then 'tiercel workers remove WORKER'",
+				"the disk of %s is much slower than the others; new data goes to other workers as long as there are "+
+					"enough of them. "+
+					"Look for errors of the disk and for other load on it; it is used again when it is fast again. "+
+					"If it stays slow, replace it: 'tiercel drain WORKER', then 'tiercel workers remove WORKER'",
 				strings.Join(c.SlowDisks, ", ")))
 		}
 		if len(c.FullDisks) > 0 {
@@ -84,17 +99,11 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		}
 		if len(c.BeyondWarning) > 0 {
 			s.Warnings = append(s.Warnings, warning.DiskFilling.Newf(
-				"the disk of %s is fuller than disk.warn_used_share; delete files, or add capacity or a worker", strings.Join(c.BeyondWarning, ", ")))
+				"the disk of %s is fuller than disk.warn_used_share; delete files, or add capacity or a worker",
+				strings.Join(c.BeyondWarning, ", ")))
 		}
 	}
-	if s.State == "healthy" && allFull(s) {
-		degraded = true
-		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(
-			"every disk is nearly full, and only small writes succeed; delete files, or add capacity or a worker"))
-	}
-	if degraded && s.State == "healthy" {
-		s.State = "degraded"
-	}
+	return degraded
 }
 
 // allFull reports whether the disk of every worker is named as full.
@@ -138,8 +147,12 @@ func unreadable(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 	}{
 		{warning.ContentLost, lost, "part of volume %s is lost for good, with the disks that held it: 'tiercel " +
 			"replication files --state lost' lists the affected files; delete them, or store them again"},
-		{warning.ContentStranded, stranded, "no copy of volume %s can be reached now; start the workers that hold the copies ('tiercel replication files --state stranded' lists the affected files)"},
-		{warning.ContentDamaged, damaged, "every copy of volume %s is damaged: the compaction job saves the readable files and lists the unreadable ones; delete those, or store them again"},
+		{warning.ContentStranded, stranded, "no copy of volume %s can be reached now; " +
+			"start the workers that hold the copies ('tiercel replication files --state stranded' lists the affected " +
+			"files)"},
+		{warning.ContentDamaged, damaged, "every copy of volume %s is damaged: " +
+			"the compaction job saves the readable files and lists the unreadable ones; " +
+			"delete those, or store them again"},
 	} {
 		if len(c.ids) > 0 {
 			out = append(out, c.kind.Newf(c.say, namedOf(c.ids[:min(len(c.ids), maxNamed)], len(c.ids))))

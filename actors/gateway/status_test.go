@@ -26,30 +26,49 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 
 	s = status(well, &messages.CapacityReport{AcceptsWrites: true, BeyondWarning: []string{"n-1", "n-2"}})
 	assert.Equal(t, "healthy", s.State)
-	assert.Equal(t, []string{"the disk of n-1, n-2 is fuller than disk.warn_used_share; delete files, or add capacity or a worker"}, warning.Texts(s.Warnings))
+	assert.Equal(t, []string{
+		"the disk of n-1, n-2 is fuller than disk.warn_used_share; delete files, or add capacity or a worker",
+	}, warning.Texts(s.Warnings))
 
 	s = status(well, &messages.CapacityReport{FailingDisks: []string{"n-3 (it hangs)"}})
 	assert.Equal(t, "degraded", s.State)
-	assert.Equal(t, []string{"the disk of n-3 (it hangs) accepts no new data; if it does not recover, replace it: drain and remove the worker"}, warning.Texts(s.Warnings))
+	assert.Equal(t, []string{
+		"the disk of n-3 (it hangs) accepts no new data; if it does not recover, replace it: " +
+			"drain and remove the worker",
+	}, warning.Texts(s.Warnings))
 
-	g := &Gateway{session: 1, master: &messages.MasterReady{Ready: true, Capacity: []*messages.CapacityReport{well}, Silent: []string{"n-4", "n-5"}, SilentWorkers: 7}}
+	g := &Gateway{
+		session: 1, master: &messages.MasterReady{
+			Ready: true, Capacity: []*messages.CapacityReport{well}, Silent: []string{"n-4", "n-5"}, SilentWorkers: 7,
+		},
+	}
 	s = &messages.ClusterStatusReply{Warnings: nil}
 	g.completeStatus(s)
 	assert.Equal(t, "degraded", s.State)
-	assert.Equal(t, []string{"no heartbeat from n-4, n-5 and 5 more; start them, or remove them from the cluster if they are gone for good"}, warning.Texts(s.Warnings))
+	assert.Equal(t, []string{
+		"no heartbeat from n-4, n-5 and 5 more; start them, or remove them from the cluster if they are gone for good",
+	}, warning.Texts(s.Warnings))
 
 	member := func(node string, verified, damaged bool) *messages.VolumeMember {
 		return &messages.VolumeMember{Node: node, Verified: verified, Damaged: damaged, Job: 1}
 	}
 	sealed := func(id uint64, members ...*messages.VolumeMember) *messages.VolumeRow {
-		return &messages.VolumeRow{Id: id, Tier: 3, State: messages.VolumeState_SEALED, LiveBytes: 9, SealedEnd: 9, Members: members}
+		return &messages.VolumeRow{
+			Id: id, Tier: 3, State: messages.VolumeState_SEALED, LiveBytes: 9, SealedEnd: 9, Members: members,
+		}
 	}
 	empty := sealed(14)
 	empty.LiveBytes = 0
 	g = &Gateway{session: 1, master: &messages.MasterReady{Ready: true, Capacity: []*messages.CapacityReport{well}}}
 	s = &messages.ClusterStatusReply{
-		WorkerNodes: []string{"n-1", "n-2"}, Workers: []*messages.WorkerRow{{State: messages.WorkerState_HEALTHY}, {State: messages.WorkerState_UNREACHABLE}},
-		Volumes: []*messages.VolumeRow{sealed(10, member("n-1", true, false)), sealed(11, member("n-2", true, false)), sealed(12, member("n-1", false, true)), sealed(13), empty},
+		WorkerNodes: []string{"n-1", "n-2"},
+		Workers: []*messages.WorkerRow{
+			{State: messages.WorkerState_HEALTHY}, {State: messages.WorkerState_UNREACHABLE},
+		},
+		Volumes: []*messages.VolumeRow{
+			sealed(10, member("n-1", true, false)), sealed(11, member("n-2", true, false)),
+			sealed(12, member("n-1", false, true)), sealed(13), empty,
+		},
 	}
 	g.completeStatus(s)
 	assert.Equal(t, "degraded", s.State)
@@ -69,11 +88,16 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 	s = status(well, &messages.CapacityReport{Warnings: warning.CertificateExpired.Each("n-7: expired")})
 	assert.Equal(t, "degraded", s.State)
 
-	s = &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true, Reason: "2 of 5 workers went missing within 5s", WouldMoveBytes: 86185185}}}
+	s = &messages.ClusterStatusReply{
+		Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{
+			Engaged: true, Reason: "2 of 5 workers went missing within 5s", WouldMoveBytes: 86185185,
+		}},
+	}
 	g = &Gateway{session: 1, master: &messages.MasterReady{Ready: true, Capacity: []*messages.CapacityReport{well}}}
 	g.completeStatus(s)
 	require.Len(t, s.Warnings, 1)
-	assert.Contains(t, s.Warnings[0].Text, "the storm brake holds mass repair: 2 of 5 workers went missing within 5s; 86185185 bytes would be copied")
+	assert.Contains(t, s.Warnings[0].Text,
+		"the storm brake holds mass repair: 2 of 5 workers went missing within 5s; 86185185 bytes would be copied")
 
 	assert.Equal(t, "read_only", status(&messages.CapacityReport{}, &messages.CapacityReport{}).State)
 }

@@ -41,7 +41,9 @@ func (u *upload) hold(v *messages.VolumeRow) {
 		return
 	}
 	for _, m := range u.volumes[at].Members {
-		m.Verified = m.Verified && slices.ContainsFunc(v.Members, func(now *messages.VolumeMember) bool { return now.Node == m.Node && now.Verified })
+		m.Verified = m.Verified && slices.ContainsFunc(v.Members, func(now *messages.VolumeMember) bool {
+			return now.Node == m.Node && now.Verified
+		})
 	}
 }
 
@@ -52,14 +54,18 @@ func (g *Gateway) onOpenUpload(ctx *runtime.Context, m *messages.OpenUpload) {
 	case err != nil:
 		r.Error = messages.FromError(err)
 	case len(g.uploads) >= maxUploads:
-		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload", "%d uploads are under way; try again", len(g.uploads)))
+		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload",
+			"%d uploads are under way; try again", len(g.uploads)))
 	case !g.serving():
 		// Delay the reply, so that the body of a large file is not read before there is a master.
 		if len(g.opens) < maxUploads {
-			g.opens = append(g.opens, &queuedOpen{from: ctx.Sender(), header: m.Header, file: file, deadline: ctx.Now().Add(g.budget(m.Header))})
+			g.opens = append(g.opens, &queuedOpen{
+				from: ctx.Sender(), header: m.Header, file: file, deadline: ctx.Now().Add(g.budget(m.Header)),
+			})
 			return
 		}
-		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload", "%d uploads wait for a master; try again", len(g.opens)))
+		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload",
+			"%d uploads wait for a master; try again", len(g.opens)))
 	default:
 		g.open(ctx, ctx.Sender(), m.Header, file)
 		return
@@ -88,7 +94,9 @@ func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header
 			if u.heard = ctx.Now(); err != nil {
 				u.failed = true // the sweep drops it and releases any reservation
 			}
-			ctx.Send(from, &messages.OpenUploadReply{Header: messages.ReplyHeader(h), Upload: u.id, Error: messages.FromError(err)})
+			ctx.Send(from, &messages.OpenUploadReply{
+				Header: messages.ReplyHeader(h), Upload: u.id, Error: messages.FromError(err),
+			})
 		},
 	}
 	if file.SizeBytes == 0 {
@@ -111,7 +119,8 @@ func (g *Gateway) flushOpens(ctx *runtime.Context) {
 			g.open(ctx, o.from, o.header, o.file)
 			continue
 		case ctx.Now().After(o.deadline):
-			r.Error = messages.FromError(model.Errorf(model.CodeNoMaster, "open upload", "there was no master within the time allowed; nothing was read or stored"))
+			r.Error = messages.FromError(model.Errorf(model.CodeNoMaster, "open upload",
+				"there was no master within the time allowed; nothing was read or stored"))
 		default:
 			g.opens = append(g.opens, o)
 			continue
@@ -128,7 +137,8 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	case len(m.Body) == 0 || len(m.Body) > model.MaxExtentBytes:
 		err = model.Errorf(model.CodeInvalidArgument, "upload", "a part must have 1 to %d bytes", model.MaxExtentBytes)
 	case m.Part != u.parts:
-		err = model.Errorf(model.CodeInvalidArgument, "upload", "part %d came where %d was expected; send parts in order", m.Part, u.parts)
+		err = model.Errorf(model.CodeInvalidArgument, "upload",
+			"part %d came where %d was expected; send parts in order", m.Part, u.parts)
 	}
 	if err != nil {
 		o.from, o.request = ctx.Sender(), m.Header.GetRequest()
@@ -159,7 +169,8 @@ func uploadLane(u *upload) string { return fmt.Sprintf("upload %d", u.id) }
 func (g *Gateway) uploadOf(id uint64) (*upload, error) {
 	u, ok := g.uploads[id]
 	if !ok {
-		return nil, model.Errorf(model.CodeUnavailable, "upload", "upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
+		return nil, model.Errorf(model.CodeUnavailable, "upload",
+			"upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
 	}
 	if u.failed {
 		return nil, model.Errorf(model.CodeConflict, "upload", "an earlier part of the upload failed; begin again")
@@ -171,7 +182,8 @@ func (g *Gateway) uploadOf(id uint64) (*upload, error) {
 // the upload is committed.
 func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 	if model.CodeOf(err) == model.CodeOutcomeUnknown {
-		err = model.Errorf(model.CodeUnavailable, "upload", "a part of the upload got no answer in time; nothing was stored, send the file again")
+		err = model.Errorf(model.CodeUnavailable, "upload",
+			"a part of the upload got no answer in time; nothing was stored, send the file again")
 	}
 	if u := o.upload; err != nil {
 		u.failed = true
@@ -184,7 +196,8 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 		u.hold(g.volumeOf(o))
 	}
 	ctx.Send(o.from, &messages.UploadPartReply{
-		Header: &messages.Header{Request: o.request}, Error: messages.FromError(givenUp(err)), Upload: o.upload.id, Part: o.part, BodyHeld: o.appends > 1,
+		Header: &messages.Header{Request: o.request}, Error: messages.FromError(givenUp(err)), Upload: o.upload.id,
+		Part: o.part, BodyHeld: o.appends > 1,
 	})
 }
 
@@ -231,7 +244,8 @@ func givenUp(err error) error {
 	if model.CodeOf(err) != model.CodeNotFound {
 		return err
 	}
-	return model.Errorf(model.CodeUnavailable, "upload", "the upload was given up, because this node was away for too long; send the file again")
+	return model.Errorf(model.CodeUnavailable, "upload",
+		"the upload was given up, because this node was away for too long; send the file again")
 }
 
 func checkFinish(f *messages.FileAttributes, idempotencyKey string, u *upload) error {
@@ -244,9 +258,11 @@ func checkFinish(f *messages.FileAttributes, idempotencyKey string, u *upload) e
 	case u.parts == 0:
 		return model.Errorf(model.CodeInvalidArgument, "upload", "the upload has no parts")
 	case f.SizeBytes != u.bytes:
-		return model.Errorf(model.CodeInvalidArgument, "upload", "%d bytes arrived but %d were announced", u.bytes, f.SizeBytes)
+		return model.Errorf(model.CodeInvalidArgument, "upload",
+			"%d bytes arrived but %d were announced", u.bytes, f.SizeBytes)
 	case f.SizeBytes > model.MaxContentBytes:
-		return model.Errorf(model.CodeTooLarge, "upload", "a file may have at most %d bytes", int64(model.MaxContentBytes))
+		return model.Errorf(model.CodeTooLarge, "upload",
+			"a file may have at most %d bytes", int64(model.MaxContentBytes))
 	}
 	return nil
 }
@@ -289,7 +305,11 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 		g.admit(ctx, &messages.Header{}, &op{
 			lanes: []string{uploadLane(u)},
 			build: func(*op) *messages.Command {
-				return &messages.Command{Kind: &messages.Command_AbortUpload{AbortUpload: &messages.AbortUpload{Upload: u.logID, Begun: u.begun}}}
+				return &messages.Command{
+					Kind: &messages.Command_AbortUpload{
+						AbortUpload: &messages.AbortUpload{Upload: u.logID, Begun: u.begun},
+					},
+				}
 			},
 			reply: func(g *Gateway, _ *runtime.Context, _ *op, _ *messages.CommandResult, err error) {
 				if err != nil && model.CodeOf(err) != model.CodeNotFound {

@@ -40,9 +40,10 @@ func newPut(m *messages.Put) (*op, error) {
 // cloneAttributes copies f, because the gateway may set the tier and a message must not change after it was sent.
 func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
 	return &messages.FileAttributes{
-		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(), ContentType: f.GetContentType(), Meta: f.GetMeta(),
-		SizeBytes: f.GetSizeBytes(), Crc32C: f.GetCrc32C(), Conditions: f.GetConditions(), ModifiedUnixMs: f.GetModifiedUnixMs(),
-		LinkStamp: f.GetLinkStamp(),
+		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(),
+		ContentType: f.GetContentType(), Meta: f.GetMeta(),
+		SizeBytes: f.GetSizeBytes(), Crc32C: f.GetCrc32C(), Conditions: f.GetConditions(),
+		ModifiedUnixMs: f.GetModifiedUnixMs(), LinkStamp: f.GetLinkStamp(),
 	}
 }
 
@@ -51,10 +52,12 @@ func checkPut(f *messages.FileAttributes, idempotencyKey string, body []byte) er
 		return err
 	}
 	if len(body) > model.MaxExtentBytes {
-		return model.Errorf(model.CodeTooLarge, "put", "a body of %d bytes must be sent as an upload in parts of at most %d", len(body), model.MaxExtentBytes)
+		return model.Errorf(model.CodeTooLarge, "put",
+			"a body of %d bytes must be sent as an upload in parts of at most %d", len(body), model.MaxExtentBytes)
 	}
 	if f.SizeBytes != uint64(len(body)) {
-		return model.Errorf(model.CodeInvalidArgument, "put", "the body has %d bytes but %d were announced", len(body), f.SizeBytes)
+		return model.Errorf(model.CodeInvalidArgument, "put",
+			"the body has %d bytes but %d were announced", len(body), f.SizeBytes)
 	}
 	return nil
 }
@@ -67,17 +70,22 @@ func checkFile(f *messages.FileAttributes, idempotencyKey string) error {
 		return err
 	}
 	if t := model.Tier(f.TierAsked); f.TierAsked != 0 && (f.TierAsked > 255 || !t.Valid()) {
-		return model.Errorf(model.CodeInvalidArgument, "put", "tier %d does not exist; there are 1, 2 and 3", f.TierAsked)
+		return model.Errorf(model.CodeInvalidArgument, "put",
+			"tier %d does not exist; there are 1, 2 and 3", f.TierAsked)
 	}
 	if len(idempotencyKey) > model.MaxIdempotencyKeyBytes {
-		return model.Errorf(model.CodeInvalidArgument, "put", "the Idempotency-Key has %d bytes; at most %d are allowed", len(idempotencyKey), model.MaxIdempotencyKeyBytes)
+		return model.Errorf(model.CodeInvalidArgument, "put",
+			"the Idempotency-Key has %d bytes; at most %d are allowed", len(idempotencyKey),
+			model.MaxIdempotencyKeyBytes)
 	}
 	meta := 0
 	for k, v := range f.Meta {
 		meta += len(k) + len(v)
 	}
-	if len(f.Meta) > model.MaxMetaEntries || meta > model.MaxMetaBytes || len(f.ContentType) > model.MaxContentTypeBytes {
-		return model.Errorf(model.CodeInvalidArgument, "put", "the metadata is too large: at most %d entries and %d bytes, and %d bytes of Content-Type",
+	if len(f.Meta) > model.MaxMetaEntries || meta > model.MaxMetaBytes ||
+		len(f.ContentType) > model.MaxContentTypeBytes {
+		return model.Errorf(model.CodeInvalidArgument, "put",
+			"the metadata is too large: at most %d entries and %d bytes, and %d bytes of Content-Type",
 			model.MaxMetaEntries, model.MaxMetaBytes, model.MaxContentTypeBytes)
 	}
 	return nil
@@ -90,11 +98,16 @@ func replyPut(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandR
 }
 
 func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error) *messages.PutReply {
-	r := &messages.PutReply{Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result, BodyHeld: o.appends > 1 || err != nil && o.appends > 0}
+	r := &messages.PutReply{
+		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result,
+		BodyHeld: o.appends > 1 || err != nil && o.appends > 0,
+	}
 	if err == nil {
 		r.Row = &messages.FileRow{
-			Version: result.Version, SizeBytes: o.file.SizeBytes, Crc32C: o.file.Crc32C, Tier: o.file.Tier, TierAsked: o.file.TierAsked,
-			ModifiedUnixMs: result.ModifiedUnixMs, ContentType: o.file.ContentType, Meta: o.file.Meta, Versioned: result.Versioned,
+			Version: result.Version, SizeBytes: o.file.SizeBytes, Crc32C: o.file.Crc32C, Tier: o.file.Tier,
+			TierAsked:      o.file.TierAsked,
+			ModifiedUnixMs: result.ModifiedUnixMs, ContentType: o.file.ContentType, Meta: o.file.Meta,
+			Versioned: result.Versioned,
 		}
 		if o.extent != nil {
 			r.InSync = o.inSync
@@ -117,10 +130,13 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	// The writes of one group commit share the row, so nobody may change it.
 	if last := &g.described; last.master == g.master && last.row.GetId() == o.volume &&
-		last.row.GetGeneration() == o.extent.Generation && slices.Equal(last.members, o.members) && slices.Equal(last.durableOn, o.durableOn) {
+		last.row.GetGeneration() == o.extent.Generation && slices.Equal(last.members, o.members) &&
+		slices.Equal(last.durableOn, o.durableOn) {
 		return last.row
 	}
-	v := &messages.VolumeRow{Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN}
+	v := &messages.VolumeRow{
+		Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN,
+	}
 	if !license.Of(g.master.GetCluster().GetLicense()).Replicates(model.Tier(o.file.Tier)) && len(o.members) == 1 {
 		v.LicensedCopies = 1 // as in the catalog's row
 	}
@@ -167,7 +183,9 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	file := m.Compose.GetFile()
 	o := &op{reply: replyMutation, lanes: []string{lane(file.GetTenant(), file.GetPath())}}
 	o.build = func(*op) *messages.Command {
-		return &messages.Command{IdempotencyKey: m.IdempotencyKey, Kind: &messages.Command_ComposeFile{ComposeFile: m.Compose}}
+		return &messages.Command{
+			IdempotencyKey: m.IdempotencyKey, Kind: &messages.Command_ComposeFile{ComposeFile: m.Compose},
+		}
 	}
 	var err error
 	if file == nil {
@@ -234,5 +252,7 @@ func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, 
 }
 
 func replyMutation(_ *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
-	ctx.Send(o.from, &messages.MutationReply{Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result})
+	ctx.Send(o.from, &messages.MutationReply{
+		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result,
+	})
 }

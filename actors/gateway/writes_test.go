@@ -90,7 +90,9 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 		reply := &messages.BeginReply{Header: messages.ReplyHeader(m.Header)}
 		for _, it := range m.Items {
 			r.volume++
-			reply.Grants = append(reply.Grants, &messages.BeginGrant{Item: it.Item, Volume: r.volume, Generation: 1, Primary: "there", Members: r.members})
+			reply.Grants = append(reply.Grants, &messages.BeginGrant{
+				Item: it.Item, Volume: r.volume, Generation: 1, Primary: "there", Members: r.members,
+			})
 		}
 		r.grants = append(r.grants, reply)
 		ctx.Reply(reply)
@@ -99,9 +101,10 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 			if c.GetOpenSession() != nil {
 				r.session++
 				r.opened = c.Proposal
-				ctx.Reply(&messages.CommitReply{Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{{
-					Proposal: c.Proposal, Result: &messages.CommandResult{Id: r.session},
-				}}})
+				ctx.Reply(&messages.CommitReply{Header: messages.ReplyHeader(m.Header),
+					Outcomes: []*messages.CommitOutcome{{
+						Proposal: c.Proposal, Result: &messages.CommandResult{Id: r.session},
+					}}})
 				continue
 			}
 			r.commits = append(r.commits, c)
@@ -125,7 +128,9 @@ func appended(m *messages.AppendRecords) *messages.AppendRecordsReply {
 	for _, it := range m.Items {
 		reply.Items = append(reply.Items, &messages.AppendedItem{
 			Item: it.Item, Durable: true, DurableOn: []string{"there"}, InSync: []string{"there"},
-			Extent: &messages.Extent{Volume: m.Volume, Generation: m.Generation, BodyBytes: uint64(len(it.Body)), RecordBytes: 100},
+			Extent: &messages.Extent{
+				Volume: m.Volume, Generation: m.Generation, BodyBytes: uint64(len(it.Body)), RecordBytes: 100,
+			},
 		})
 	}
 	return reply
@@ -133,7 +138,10 @@ func appended(m *messages.AppendRecords) *messages.AppendRecordsReply {
 
 // outcome answers a command, which may have been answered before.
 func (r *writeRig) outcome(c *messages.Command, result *messages.CommandResult) {
-	r.tell(&messages.CommitReply{Header: &messages.Header{}, Outcomes: []*messages.CommitOutcome{{Proposal: c.Proposal, Result: result, Index: result.Version}}})
+	r.tell(&messages.CommitReply{
+		Header:   &messages.Header{},
+		Outcomes: []*messages.CommitOutcome{{Proposal: c.Proposal, Result: result, Index: result.Version}},
+	})
 	r.world.Run(100 * time.Millisecond)
 }
 
@@ -240,7 +248,9 @@ func TestUpload_ItsReceiptNamesWhereItsPartsAre(t *testing.T) {
 	r.world.Run(100 * time.Millisecond)
 	upload := r.heard[0].(*messages.OpenUploadReply).Upload
 	for i := range uint64(2) {
-		r.send(&messages.UploadPart{Header: &messages.Header{Request: 2 + i}, Upload: upload, Part: i, Body: []byte("abc")})
+		r.send(&messages.UploadPart{
+			Header: &messages.Header{Request: 2 + i}, Upload: upload, Part: i, Body: []byte("abc"),
+		})
 		r.world.Run(100 * time.Millisecond)
 		r.outcome(r.commits[i], &messages.CommandResult{Id: 50})
 	}

@@ -21,7 +21,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // read returns the pieces with their content from this cluster's files, or with their error. It reads only the pieces
 // whose Reuse equals reuse, and returns the others unchanged. It refuses the call if any piece is outside of the link.
-func (s *Service) read(ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece, reuse bool) ([]*messages.LinkPiece, error) {
+func (s *Service) read(
+	ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece, reuse bool,
+) ([]*messages.LinkPiece, error) {
 	query, at := &messages.LinkQuery{Of: messages.LinkQuery_CONTENT}, []int(nil)
 	for i, p := range pieces {
 		if p.Reuse == reuse && p.Error == "" {
@@ -91,7 +93,9 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 
 // open returns the row of a large file with all its extents. It remembers the row, so that the manifest is read once,
 // and so that a transfer can end although the file is replaced, as long as compaction has not freed its content.
-func (r *reading) open(ctx context.Context, wanted *messages.LinkEntry, now *messages.FileRow) (*messages.FileRow, error) {
+func (r *reading) open(
+	ctx context.Context, wanted *messages.LinkEntry, now *messages.FileRow,
+) (*messages.FileRow, error) {
 	if row := r.opened.find(r.ref.Id, wanted); row != nil || !link.HasContent(now, wanted) {
 		return row, nil
 	}
@@ -136,11 +140,15 @@ func (o *openFiles) add(row *messages.FileRow) {
 func (o *openFiles) forget(row *messages.FileRow) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.rows = slices.DeleteFunc(o.rows, func(r *messages.FileRow) bool { return r.LinkStamp.Content == row.LinkStamp.Content })
+	o.rows = slices.DeleteFunc(o.rows, func(r *messages.FileRow) bool {
+		return r.LinkStamp.Content == row.LinkStamp.Content
+	})
 }
 
 // store writes pieces into this cluster, each as durably as its tier says, and returns the error of each.
-func (s *Service) store(ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {
+func (s *Service) store(
+	ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece,
+) ([]*messages.LinkPiece, error) {
 	pieces, err := s.read(ctx, ref, pieces, true)
 	if err != nil {
 		return nil, err

@@ -32,7 +32,9 @@ func (s *Service) ends(row *messages.LinkRow) (own, peer *end, err error) {
 		}
 		return answer, nil
 	}
-	return &end{site: s.answer, ref: ref, cluster: row.Scope.Founder}, &end{site: remote, ref: ref, cluster: row.Peer}, err
+	return &end{site: s.answer, ref: ref, cluster: row.Scope.Founder}, &end{
+		site: remote, ref: ref, cluster: row.Peer,
+	}, err
 }
 
 func refOf(row *messages.LinkRow) *messages.LinkRef {
@@ -40,7 +42,8 @@ func refOf(row *messages.LinkRow) *messages.LinkRef {
 }
 
 func errMalformed() error {
-	return model.Errorf(model.CodeUnavailable, "link", "the answer is not one of the linked cluster; check the link's endpoints")
+	return model.Errorf(model.CodeUnavailable, "link",
+		"the answer is not one of the linked cluster; check the link's endpoints")
 }
 
 func (e *end) call(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
@@ -61,7 +64,9 @@ func (e *end) query(ctx context.Context, q *messages.LinkQuery) (*messages.LinkP
 	if page.GetSite().GetCluster() != e.cluster || row.GetScope() == nil || row.Report == nil ||
 		row.Terms.GetRole() == nil || row.Terms.Settings == nil ||
 		q.Of == messages.LinkQuery_PATHS && len(page.Entries) != len(q.Paths) ||
-		q.Of == messages.LinkQuery_QUEUE && slices.ContainsFunc(page.Entries, func(e *messages.LinkEntry) bool { return e.Pending == nil }) {
+		q.Of == messages.LinkQuery_QUEUE && slices.ContainsFunc(page.Entries, func(e *messages.LinkEntry) bool {
+			return e.Pending == nil
+		}) {
 		return nil, errMalformed()
 	}
 	e.last.Store(&messages.LinkPage{Link: row, Site: page.Site})
@@ -92,11 +97,13 @@ func (e *end) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte,
 }
 
 func (e *end) fetch(ctx context.Context, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {
-	return e.exchange(ctx, len(pieces), &messages.LinkCall{Kind: &messages.LinkCall_Fetch{Fetch: &messages.LinkPieces{Pieces: pieces}}})
+	return e.exchange(ctx, len(pieces),
+		&messages.LinkCall{Kind: &messages.LinkCall_Fetch{Fetch: &messages.LinkPieces{Pieces: pieces}}})
 }
 
 func (e *end) store(ctx context.Context, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {
-	return e.exchange(ctx, len(pieces), &messages.LinkCall{Kind: &messages.LinkCall_Store{Store: &messages.LinkPieces{Pieces: pieces}}})
+	return e.exchange(ctx, len(pieces),
+		&messages.LinkCall{Kind: &messages.LinkCall_Store{Store: &messages.LinkPieces{Pieces: pieces}}})
 }
 
 func (e *end) exchange(ctx context.Context, pieces int, call *messages.LinkCall) ([]*messages.LinkPiece, error) {

@@ -40,7 +40,8 @@ func (l *lane) run(ctx context.Context) error {
 	for pause := pollEvery; l.cfg.Env.Sleep(ctx, pause); {
 		pause = pollEvery
 		last := l.from.last.Load()
-		if link.Queued(last.Site, l.queue).Files == 0 && (l.queue != messages.LinkQueue_LINK_FRESH || !link.Writable(last.Link)) {
+		if link.Queued(last.Site, l.queue).Files == 0 &&
+			(l.queue != messages.LinkQueue_LINK_FRESH || !link.Writable(last.Link)) {
 			continue
 		}
 		began := l.cfg.Env.Now()
@@ -98,7 +99,10 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	var whole, inParts []*transfer
 	for i, entry := range page.Entries {
 		verdict, size := messages.LinkVerdict(verdicts[i]), entry.Row.GetSizeBytes()
-		t := &transfer{entry, verdict == messages.LinkVerdict_LINK_REUSE, &messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change}}
+		t := &transfer{
+			entry, verdict == messages.LinkVerdict_LINK_REUSE,
+			&messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change},
+		}
 		switch t.ack.Queue = l.queueFor(size); {
 		case verdict == messages.LinkVerdict_LINK_DONE:
 			t.done("")
@@ -255,7 +259,10 @@ func (l *lane) sendParts(ctx context.Context, t *transfer) error {
 			if offset >= size {
 				return nil
 			}
-			outcomes, err := l.carry(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Offset: offset, Length: min(piece, size-offset), Reuse: t.reuse}})
+			outcomes, err := l.carry(ctx,
+				[]*messages.LinkPiece{
+					{Entry: t.entry, Part: true, Offset: offset, Length: min(piece, size-offset), Reuse: t.reuse},
+				})
 			if err != nil {
 				return err
 			}

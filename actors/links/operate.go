@@ -31,7 +31,10 @@ func (s *Service) Plan(ctx context.Context, asked *messages.LinkRow) (*messages.
 			continue // Add accepts it again
 		}
 		if scope.Name == row.Scope.Name || link.Overlap(scope, row.Scope) {
-			return nil, conflict("the other cluster answers, but the link %s has this name or covers some of these files already", scope.Name)
+			return nil,
+				conflict(
+					"the other cluster answers, but the link %s has this name or covers some of these files already",
+					scope.Name)
 		}
 	}
 	return s.measure(ctx, row.Scope)
@@ -64,13 +67,15 @@ func (s *Service) identify(ctx context.Context, row *messages.LinkRow) (string, 
 	if err != nil {
 		return "", err
 	}
-	answer, err := peer.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Query{Query: &messages.LinkQuery{Of: messages.LinkQuery_NAMES}}})
+	answer, err := peer.call(ctx,
+		&messages.LinkCall{Kind: &messages.LinkCall_Query{Query: &messages.LinkQuery{Of: messages.LinkQuery_NAMES}}})
 	cluster := answer.GetPage().GetSite().GetCluster()
 	if err == nil && cluster == "" {
 		err = errMalformed()
 	}
 	if isNew := row.Peer == ""; err == nil && isNew && !answer.Page.Licensed {
-		err = model.Errorf(model.CodeLicenseDenied, "link", "the other cluster needs the enterprise licence, too; see 'tiercel license show' there")
+		err = model.Errorf(model.CodeLicenseDenied, "link",
+			"the other cluster needs the enterprise licence, too; see 'tiercel license show' there")
 	}
 	return cluster, err
 }
@@ -106,7 +111,8 @@ func (s *Service) Add(ctx context.Context, asked *messages.LinkRow) (*messages.L
 
 func sameLink(old, asked *messages.LinkRow) bool {
 	a, b := old.Scope, asked.Scope
-	return old.Peer == asked.Peer && a.Tenant == b.Tenant && a.TwoWay == b.TwoWay && slices.Equal(a.Prefixes, b.Prefixes) && link.Writable(old)
+	return old.Peer == asked.Peer && a.Tenant == b.Tenant && a.TwoWay == b.TwoWay &&
+		slices.Equal(a.Prefixes, b.Prefixes) && link.Writable(old)
 }
 
 func removal() *messages.ChangeLink {
@@ -123,7 +129,9 @@ func (s *Service) Remove(ctx context.Context, name string) (both bool, err error
 	if err != nil || page.Link.Dial == nil {
 		return false, err
 	}
-	there := s.withPeer(ctx, page.Link, func(ctx context.Context, peer *end) error { return peer.change(ctx, removal()) })
+	there := s.withPeer(ctx, page.Link, func(ctx context.Context, peer *end) error {
+		return peer.change(ctx, removal())
+	})
 	return there == nil || model.CodeOf(there) == model.CodeNotFound, nil
 }
 
@@ -179,7 +187,9 @@ func (s *Service) List(ctx context.Context) (all []*messages.LinkStatus, err err
 
 // Configure changes the settings of a link: it pauses, resumes or limits it, or asks for a comparison by raising
 // Compares. The other cluster gets them with the next heartbeat.
-func (s *Service) Configure(ctx context.Context, name string, edit func(*messages.LinkSettings)) (*messages.LinkStatus, error) {
+func (s *Service) Configure(
+	ctx context.Context, name string, edit func(*messages.LinkSettings),
+) (*messages.LinkStatus, error) {
 	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
 	if err != nil {
 		return nil, err
@@ -208,7 +218,8 @@ func (s *Service) Redial(ctx context.Context, name string, edit func(*messages.L
 	case err != nil:
 		return err
 	case cluster != row.Peer:
-		return conflict("the endpoints belong to the cluster %s, and the link is with %s; for a new cluster, remove the link and add it again", cluster, row.Peer)
+		return conflict("the endpoints belong to the cluster %s, and the link is with %s; "+
+			"for a new cluster, remove the link and add it again", cluster, row.Peer)
 	}
 	return s.ownEnd(row).change(ctx, &messages.ChangeLink{Kind: &messages.ChangeLink_Dial{Dial: row.Dial}})
 }
@@ -223,7 +234,8 @@ func (s *Service) Switch(ctx context.Context, name string) (*messages.LinkStatus
 	case status.Role == link.RolePeer:
 		return nil, errTwoWay()
 	case !slices.Contains([]string{link.StateInSync, link.StateSyncing, link.StateComparing}, status.State):
-		return nil, conflict("the link is %s, so a switch could not complete; if the source is lost, run 'tiercel link promote %s' in the target", status.State, name)
+		return nil, conflict("the link is %s, so a switch could not complete; if the source is lost, "+
+			"run 'tiercel link promote %s' in the target", status.State, name)
 	}
 	role := status.Link.Terms.Role
 	role = &messages.LinkRole{Epoch: role.Epoch + 1, Source: role.Source, Switching: true}
@@ -286,7 +298,9 @@ func (s *Service) Promote(ctx context.Context, name string) (*messages.LinkStatu
 
 // Held returns a page of the files that this cluster cannot send, each with the reason in its Pending.
 func (s *Service) Held(ctx context.Context, name, after string, limit uint32) (*messages.LinkPage, error) {
-	query := &messages.LinkQuery{Of: messages.LinkQuery_QUEUE, Queue: messages.LinkQueue_LINK_HELD, After: after, Limit: limit}
+	query := &messages.LinkQuery{
+		Of: messages.LinkQuery_QUEUE, Queue: messages.LinkQueue_LINK_HELD, After: after, Limit: limit,
+	}
 	return s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, query, false)
 }
 
@@ -296,5 +310,7 @@ func (s *Service) Conflicts(ctx context.Context, name, after string, limit uint3
 	if err != nil {
 		return nil, err
 	}
-	return s.cfg.Cluster.List(ctx, &messages.List{Tenant: page.Link.Scope.Tenant, Prefix: link.ConflictsDir(name), After: after, Limit: limit})
+	return s.cfg.Cluster.List(ctx, &messages.List{
+		Tenant: page.Link.Scope.Tenant, Prefix: link.ConflictsDir(name), After: after, Limit: limit,
+	})
 }

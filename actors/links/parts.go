@@ -42,7 +42,9 @@ func (u upload) part(offset, length uint64, crc uint32) *messages.FileAttributes
 }
 
 // storedParts returns the parts that hold the start of the file without a gap, where they end, and all other parts.
-func (s *Service) storedParts(ctx context.Context, u upload) (chain, others []*messages.ListedFile, end uint64, err error) {
+func (s *Service) storedParts(
+	ctx context.Context, u upload,
+) (chain, others []*messages.ListedFile, end uint64, err error) {
 	err = s.eachFile(ctx, u.tenant, u.directory()+"/", func(f *messages.ListedFile) {
 		if f.Path == u.part(end, 0, 0).Path {
 			chain, end = append(chain, f), end+f.Row.SizeBytes
@@ -105,7 +107,8 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 	}
 	chain, others, _, err := s.storedParts(ctx, u) // all are left if the cluster has a newer change by now
 	if err == nil {
-		err = s.removeParts(ctx, u, slices.Concat(chain, others, []*messages.ListedFile{{Path: model.UploadsDir + u.id}}))
+		err = s.removeParts(ctx, u,
+			slices.Concat(chain, others, []*messages.ListedFile{{Path: model.UploadsDir + u.id}}))
 	}
 	if damaged {
 		return conflict("its parts are damaged or lost, and will be sent again")
@@ -131,7 +134,9 @@ func (s *Service) compose(ctx context.Context, u upload, chain []*messages.Liste
 			if err != nil {
 				return err
 			}
-			joined, offset = append(joined, &messages.ListedFile{Path: parts[0].Path, Row: &messages.FileRow{Version: result.Version}}), offset+size
+			joined, offset = append(joined, &messages.ListedFile{
+				Path: parts[0].Path, Row: &messages.FileRow{Version: result.Version},
+			}), offset+size
 		}
 		chain = joined
 	}
@@ -142,7 +147,8 @@ func (s *Service) compose(ctx context.Context, u upload, chain []*messages.Liste
 func (s *Service) removeParts(ctx context.Context, u upload, parts []*messages.ListedFile) error {
 	for some := range slices.Chunk(parts, 32) {
 		err := s.together(ctx, len(some), func(ctx context.Context, i int) error {
-			if _, err := s.cfg.Cluster.Delete(ctx, u.tenant, some[i].Path, nil); model.CodeOf(err) != model.CodeNotFound {
+			if _, err := s.cfg.Cluster.Delete(ctx, u.tenant, some[i].Path,
+				nil); model.CodeOf(err) != model.CodeNotFound {
 				return err
 			}
 			return nil

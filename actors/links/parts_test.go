@@ -26,7 +26,9 @@ func (c *composer) Compose(_ context.Context, m *messages.ComposeFile) (*message
 
 func TestCompose_JoinsManyPartsInStepsWithTheRightChecksums(t *testing.T) {
 	content := bytes.Repeat([]byte("0123456789"), partsPerCompose)
-	u := newUpload(&messages.LinkRef{}, &messages.LinkEntry{Path: "/f", Row: &messages.FileRow{}, Stamp: &messages.LinkStamp{}})
+	u := newUpload(&messages.LinkRef{}, &messages.LinkEntry{
+		Path: "/f", Row: &messages.FileRow{}, Stamp: &messages.LinkStamp{},
+	})
 	var chain []*messages.ListedFile
 	for part := range slices.Chunk(content, 7) {
 		row := &messages.FileRow{SizeBytes: uint64(len(part)), Crc32C: crc32.Checksum(part, castagnoli)}

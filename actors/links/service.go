@@ -19,7 +19,9 @@ type Site func(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnsw
 
 // Cluster is this node's own cluster. *edge.Client implements it, and describes the methods.
 type Cluster interface {
-	ReadLink(ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool) (*messages.LinkPage, error)
+	ReadLink(
+		ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool,
+	) (*messages.LinkPage, error)
 	ChangeLink(ctx context.Context, change *messages.ChangeLink) (*messages.CommandResult, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error)

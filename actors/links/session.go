@@ -49,7 +49,8 @@ func (s *session) run(ctx context.Context) error {
 		tasks = append(tasks, s.walks)
 		for i, from := range s.ends {
 			for queue := range len(messages.LinkQueue_name) {
-				tasks = append(tasks, (&lane{session: s, from: from, to: s.ends[1-i], queue: messages.LinkQueue(queue)}).run)
+				tasks = append(tasks,
+					(&lane{session: s, from: from, to: s.ends[1-i], queue: messages.LinkQueue(queue)}).run)
 			}
 		}
 	}
@@ -101,7 +102,8 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 		}
 	}
 	then, now := s.row.Terms.Settings, terms.Settings
-	if err == nil && (then.Paused != now.Paused || then.BytesPerSecond != now.BytesPerSecond || !proto.Equal(s.row.Dial, pages[0].Link.Dial)) {
+	if err == nil && (then.Paused != now.Paused || then.BytesPerSecond != now.BytesPerSecond ||
+		!proto.Equal(s.row.Dial, pages[0].Link.Dial)) {
 		return errChanged
 	}
 	return err
@@ -110,10 +112,12 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 // isNews reports whether a report is worth a log entry in the cluster that a page is from.
 func isNews(page *messages.LinkPage, report *messages.LinkReport) bool {
 	kept := proto.CloneOf(page.Link.Report)
-	if age := page.Site.NowUnixMs - kept.AtUnixMs; kept.Peer == nil || age < 0 || age >= link.ReportEvery.Milliseconds() {
+	if age := page.Site.NowUnixMs - kept.AtUnixMs; kept.Peer == nil || age < 0 ||
+		age >= link.ReportEvery.Milliseconds() {
 		return true
 	}
-	kept.AtUnixMs, kept.Peer.NowUnixMs, kept.Peer.SentUntilUnixMs = 0, report.Peer.NowUnixMs, report.Peer.SentUntilUnixMs
+	kept.AtUnixMs, kept.Peer.NowUnixMs, kept.Peer.SentUntilUnixMs =
+		0, report.Peer.NowUnixMs, report.Peer.SentUntilUnixMs
 	return !proto.Equal(kept, report)
 }
 

@@ -17,10 +17,12 @@ import (
 func (s *Service) Serve(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
 	ref, change := call.GetRef(), call.GetChange()
 	switch create := change.GetCreate(); {
-	case model.CheckTenant(ref.GetTenant()) != nil || ref.Id == 0 || proto.Size(call.GetQuery()) > model.MaxCommandBytes:
+	case model.CheckTenant(ref.GetTenant()) != nil || ref.Id == 0 ||
+		proto.Size(call.GetQuery()) > model.MaxCommandBytes:
 		return nil, invalid("the call names no link, or is too large")
 	case change.GetDial() != nil,
-		create != nil && (create.Dial != nil || create.Scope.GetTenant() != ref.Tenant || create.Scope.Founder != create.Peer):
+		create != nil &&
+			(create.Dial != nil || create.Scope.GetTenant() != ref.Tenant || create.Scope.Founder != create.Peer):
 		return nil, model.Errorf(model.CodePermissionDenied, "link", "another cluster may not ask for this change")
 	}
 	answer, err := s.answer(ctx, call)
@@ -72,7 +74,8 @@ func checkPieces(ref *messages.LinkRef, pieces ...*messages.LinkPiece) error {
 	for i, p := range pieces {
 		row := p.GetEntry().GetRow()
 		if pathBytes += len(p.GetEntry().GetPath()); i >= maxPieces || pathBytes > model.MaxCommandBytes ||
-			row == nil || row.Tier < 1 || row.Tier > uint32(len(model.Tiers)) || !link.ValidStamp(p.Entry.Stamp, ref.Id) ||
+			row == nil || row.Tier < 1 || row.Tier > uint32(len(model.Tiers)) ||
+			!link.ValidStamp(p.Entry.Stamp, ref.Id) ||
 			p.Offset > row.SizeBytes || p.Length > row.SizeBytes-p.Offset || p.Part && p.Length == 0 {
 			return invalid("piece %d of the call is not valid", i)
 		}

@@ -24,7 +24,9 @@ type oneLink struct {
 	touched []string // paths that were put or deleted
 }
 
-func (c *oneLink) ReadLink(_ context.Context, ref *messages.LinkRef, q *messages.LinkQuery, _ bool) (*messages.LinkPage, error) {
+func (c *oneLink) ReadLink(
+	_ context.Context, ref *messages.LinkRef, q *messages.LinkQuery, _ bool,
+) (*messages.LinkPage, error) {
 	if q.GetOf() == messages.LinkQuery_NAMES {
 		return &messages.LinkPage{Site: &messages.LinkSite{Cluster: "b"}, Names: []string{"dr"}}, nil
 	}

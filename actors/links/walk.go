@@ -21,7 +21,8 @@ const maxCopyQueue = 20_000
 func (s *session) walks(ctx context.Context) error {
 	for {
 		own, peer, walk := s.ends[0].last.Load(), s.ends[1].last.Load(), s.walk.Load()
-		queued := link.Queued(own.Site, messages.LinkQueue_LINK_COPY).Files + link.Queued(peer.Site, messages.LinkQueue_LINK_COPY).Files
+		queued := link.Queued(own.Site, messages.LinkQueue_LINK_COPY).Files +
+			link.Queued(peer.Site, messages.LinkQueue_LINK_COPY).Files
 		var err error
 		switch next := link.NextWalk(walk, own.Link.Terms, own.Site, peer.Site); {
 		case next != nil && next.First:
@@ -49,7 +50,9 @@ func (s *session) comparePage(ctx context.Context, walk *messages.LinkWalk) erro
 	if err != nil {
 		return err
 	}
-	peer, err := s.ends[1].query(ctx, &messages.LinkQuery{Of: messages.LinkQuery_FILES, After: walk.After, Through: own.Next, Digest: own.Digest})
+	peer, err := s.ends[1].query(ctx, &messages.LinkQuery{
+		Of: messages.LinkQuery_FILES, After: walk.After, Through: own.Next, Digest: own.Digest,
+	})
 	if err != nil {
 		return err
 	}
@@ -92,7 +95,8 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 	var reads [3]*messages.LinkPage
 	for i := range reads {
 		var err error
-		if reads[i], err = s.ends[i%2].query(ctx, &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: paths}); err != nil {
+		if reads[i], err = s.ends[i%2].query(ctx,
+			&messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: paths}); err != nil {
 			return err
 		}
 	}
@@ -155,7 +159,9 @@ func (s *Service) measure(ctx context.Context, scope *messages.LinkScope) (*mess
 // eachFile visits this cluster's files below a prefix in byte order.
 func (s *Service) eachFile(ctx context.Context, tenant, prefix string, visit func(*messages.ListedFile)) error {
 	for after, more := "", true; more; more = after != "" {
-		page, err := s.cfg.Cluster.List(ctx, &messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Prefix: prefix, After: after})
+		page, err := s.cfg.Cluster.List(ctx, &messages.List{
+			Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Prefix: prefix, After: after,
+		})
 		if err != nil {
 			return err
 		}

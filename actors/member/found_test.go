@@ -67,7 +67,9 @@ func TestMember_AListedNodeGivesItsMasterTimeToInstallTheLicence(t *testing.T) {
 			if g, ok := msg.(*messages.Greet); ok {
 				refusals++
 				denied := model.Errorf(model.CodeLicenseDenied, "join", "too many workers")
-				ctx.Reply(&messages.GreetReply{Header: messages.ReplyHeader(g.Header), Error: messages.FromError(denied)})
+				ctx.Reply(&messages.GreetReply{
+					Header: messages.ReplyHeader(g.Header), Error: messages.FromError(denied),
+				})
 			}
 		})
 	})

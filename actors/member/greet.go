@@ -37,7 +37,8 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 		ctx.Runtime().Halt(superseded(id.SupersededBy, "another node"))
 		return
 	case id.ClusterID == "" && len(m.asked) == 0 && len(m.cfg.Join) == 0 && !m.cfg.Discovers:
-		ctx.Runtime().Halt(model.Errorf(model.CodeInvalidArgument, "join", "this node was made to join a cluster and knows no node of it; name one with --join"))
+		ctx.Runtime().Halt(model.Errorf(model.CodeInvalidArgument, "join",
+			"this node was made to join a cluster and knows no node of it; name one with --join"))
 		return
 	}
 	ctx.After(m.tickEvery(), tick{})
@@ -51,9 +52,10 @@ func (m *Member) greet(ctx *runtime.Context) *messages.Greet {
 		newest = id.HighestEpoch
 	}
 	return &messages.Greet{
-		Header: &messages.Header{EpochGeneration: newest.Generation, EpochTerm: newest.Term}, ClusterId: string(id.ClusterID), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
-		Address: ctx.Runtime().Address(), RaftId: id.RaftID, MaxClusterVersion: m.cfg.MaxClusterVersion, Generation: id.Generation,
-		Boot: m.cfg.Boot, Worker: m.worker(ctx, &id), Roster: m.rosterSync.known,
+		Header:    &messages.Header{EpochGeneration: newest.Generation, EpochTerm: newest.Term},
+		ClusterId: string(id.ClusterID), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
+		Address: ctx.Runtime().Address(), RaftId: id.RaftID, MaxClusterVersion: m.cfg.MaxClusterVersion,
+		Generation: id.Generation, Boot: m.cfg.Boot, Worker: m.worker(ctx, &id), Roster: m.rosterSync.known,
 	}
 }
 
@@ -61,7 +63,8 @@ func (m *Member) greet(ctx *runtime.Context) *messages.Greet {
 func (m *Member) worker(ctx *runtime.Context, id *datadir.NodeFile) *messages.WorkerRow {
 	w := m.cfg.Worker
 	return &messages.WorkerRow{
-		Address: ctx.Runtime().Address(), DiskType: w.DiskType, Dc: w.Dc, Rack: w.Rack, Host: w.Host, Version: w.Version, Http: w.Http,
+		Address: ctx.Runtime().Address(), DiskType: w.DiskType, Dc: w.Dc, Rack: w.Rack, Host: w.Host,
+		Version: w.Version, Http: w.Http,
 		Incarnation: ctx.Runtime().Incarnation(), RaftId: id.RaftID, MaxClusterVersion: m.cfg.MaxClusterVersion,
 	}
 }
@@ -159,7 +162,8 @@ func (m *Member) stranger(r *messages.GreetReply) bool {
 func (m *Member) refused(ctx *runtime.Context, r *messages.GreetReply, err error) {
 	if m.stranger(r) {
 		if !m.answered[r.Address] {
-			ctx.Log().Warn("a node of another cluster is at an address where one of this cluster was expected; it is ignored. Correct --join if it names that address",
+			ctx.Log().Warn("a node of another cluster is at an address where one of this cluster was expected; "+
+				"it is ignored. Correct --join if it names that address",
 				"address", r.Address, "its_cluster", r.ClusterId, "cluster", m.cfg.Identity().ClusterID)
 		}
 		m.answered[r.Address] = true
@@ -195,7 +199,9 @@ func (m *Member) follow(ctx *runtime.Context, r *messages.GreetReply) {
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), m.cfg.CoordinatorPath), m.question())
 		return
 	}
-	m.master = &messages.MasterReady{Node: r.Master, Address: address, EpochGeneration: r.EpochGeneration, EpochTerm: r.EpochTerm}
+	m.master = &messages.MasterReady{
+		Node: r.Master, Address: address, EpochGeneration: r.EpochGeneration, EpochTerm: r.EpochTerm,
+	}
 }
 
 // saveCluster makes the cluster's id durable before this node takes part.
@@ -204,7 +210,8 @@ func (m *Member) saveCluster(ctx *runtime.Context, r *messages.GreetReply) {
 	ctx.Offload(func() any {
 		return &clusterSaved{cluster: r.ClusterId, err: update(func(n *datadir.NodeFile) {
 			if n.ClusterID == "" {
-				n.ClusterID, n.Generation, n.Peers = model.ClusterID(r.ClusterId), max(n.Generation, r.Generation), addresses
+				n.ClusterID, n.Generation, n.Peers =
+					model.ClusterID(r.ClusterId), max(n.Generation, r.Generation), addresses
 			}
 		})}
 	})
@@ -252,7 +259,8 @@ func (m *Member) onGreet(ctx *runtime.Context, g *messages.Greet) {
 	if v := m.verdict(g); v == health.Ask || v == health.Confirm {
 		number := ctx.Rand() | 1
 		m.checks[number] = &check{from: ctx.Sender(), greet: g}
-		ctx.Request(ctx.Runtime().PeerAt(p.address, m.cfg.Path), &messages.AreYouThere{Header: &messages.Header{Request: number}})
+		ctx.Request(ctx.Runtime().PeerAt(p.address, m.cfg.Path),
+			&messages.AreYouThere{Header: &messages.Header{Request: number}})
 		ctx.After(checkPatience, checkDue{number})
 		return
 	}
@@ -276,13 +284,19 @@ func (m *Member) judge(ctx *runtime.Context, g *messages.Greet) error {
 	case g.Node == "" || g.Address == "":
 		return model.Errorf(model.CodeInvalidArgument, op, "a node must say its id and its address")
 	case g.Node == string(ctx.Runtime().Node()) && g.Boot != m.cfg.Boot:
-		return model.Errorf(model.CodeConflict, op, "the node id %s is in use at %s: the data directory was copied; start with an empty one", g.Node, ctx.Runtime().Address())
+		return model.Errorf(model.CodeConflict, op,
+			"the node id %s is in use at %s: the data directory was copied; start with an empty one", g.Node,
+			ctx.Runtime().Address())
 	case g.ClusterId != "" && id.ClusterID != "" && g.ClusterId != string(id.ClusterID):
-		return model.Errorf(model.CodeConflict, op, "%s belongs to cluster %s, and %s to cluster %s; a node cannot change clusters, start it with an empty data directory",
+		return model.Errorf(model.CodeConflict, op, "%s belongs to cluster %s, and %s to cluster %s; "+
+			"a node cannot change clusters, start it with an empty data directory",
 			g.Node, g.ClusterId, ctx.Runtime().Node(), id.ClusterID)
 	case m.verdict(g) == health.Refuse:
-		return model.Errorf(model.CodeConflict, op, "%s was started %d times already, this directory only %d times: it is a copy or an old backup. "+
-			"If no other copy of it is in use, 'tiercel recover --worker --discard-log --data-dir DIR --yes' lets it come back with its volumes; otherwise start with an empty directory",
+		return model.Errorf(model.CodeConflict, op,
+			"%s was started %d times already, this directory only %d times: it is a copy or an old backup. "+
+				"If no other copy of it is in use, 'tiercel recover --worker --discard-log --data-dir DIR --yes' "+
+				"lets it "+
+				"come back with its volumes; otherwise start with an empty directory",
 			g.Node, p.incarnation, g.Incarnation).With(health.StartedTimes, strconv.FormatUint(p.incarnation, 10))
 	}
 	return nil
@@ -308,7 +322,8 @@ func (m *Member) welcome(ctx *runtime.Context, to *actor.PID, g *messages.Greet)
 func (m *Member) greetReply(ctx *runtime.Context, g *messages.Greet, err error) *messages.GreetReply {
 	id := m.cfg.Identity()
 	r := &messages.GreetReply{
-		Header: messages.ReplyHeader(g.Header), Error: messages.FromError(err), ClusterId: string(id.ClusterID), Generation: id.Generation, Fork: id.Fork,
+		Header: messages.ReplyHeader(g.Header), Error: messages.FromError(err), ClusterId: string(id.ClusterID),
+		Generation: id.Generation, Fork: id.Fork,
 		Node: string(ctx.Runtime().Node()), Address: ctx.Runtime().Address(), Incarnation: ctx.Runtime().Incarnation(),
 		Master: m.master.GetNode(), EpochGeneration: m.master.GetEpochGeneration(), EpochTerm: m.master.GetEpochTerm(),
 		Boot: g.Boot,
@@ -319,7 +334,8 @@ func (m *Member) greetReply(ctx *runtime.Context, g *messages.Greet, err error) 
 
 func (m *Member) onAreYouThere(ctx *runtime.Context, a *messages.AreYouThere) {
 	ctx.Reply(&messages.IAmHere{
-		Header: messages.ReplyHeader(a.Header), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(), Boot: m.cfg.Boot,
+		Header: messages.ReplyHeader(a.Header), Node: string(ctx.Runtime().Node()),
+		Incarnation: ctx.Runtime().Incarnation(), Boot: m.cfg.Boot,
 	})
 }
 
@@ -330,11 +346,13 @@ func (m *Member) onIAmHere(ctx *runtime.Context, i *messages.IAmHere) {
 		delete(m.checks, number)
 		if i.Node == c.greet.Node && i.Boot != c.greet.Boot {
 			ctx.Send(c.from, m.greetReply(ctx, c.greet, model.Errorf(model.CodeConflict, "join",
-				"the node id %s is in use at %s: the data directory was copied; start with an empty one", i.Node, m.peers[i.Node].address)))
+				"the node id %s is in use at %s: the data directory was copied; start with an empty one", i.Node,
+				m.peers[i.Node].address)))
 			return
 		}
 		if i.Node == c.greet.Node && m.verdict(c.greet) == health.Confirm {
-			ctx.Send(c.from, m.greetReply(ctx, c.greet, health.RestoredDisk(i.Node, m.peers[i.Node].claim(), claimOf(c.greet))))
+			ctx.Send(c.from,
+				m.greetReply(ctx, c.greet, health.RestoredDisk(i.Node, m.peers[i.Node].claim(), claimOf(c.greet))))
 			return
 		}
 		m.welcome(ctx, c.from, c.greet)

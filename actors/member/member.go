@@ -115,7 +115,10 @@ func claimOf(g *messages.Greet) health.Claim {
 
 // New makes the actor.
 func New(cfg Config) *Member {
-	return &Member{cfg: cfg, answered: make(map[string]bool), peers: make(map[string]*peer), checks: make(map[uint64]*check), moved: make(map[string]bool)}
+	return &Member{
+		cfg: cfg, answered: make(map[string]bool), peers: make(map[string]*peer), checks: make(map[uint64]*check),
+		moved: make(map[string]bool),
+	}
 }
 
 type tick struct{}

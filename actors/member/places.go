@@ -124,7 +124,9 @@ func (m *Member) tellPeers(ctx *runtime.Context, g *messages.Greet) (peers []*me
 	for i := range min(maxHearsay, len(moved)) {
 		node := moved[(first+i)%len(moved)]
 		if o := m.peers[node]; o.address != "" && node != g.Node {
-			peers = append(peers, &messages.Peer{Node: node, Address: o.address, Incarnation: o.incarnation, RaftId: o.raftID})
+			peers = append(peers, &messages.Peer{
+				Node: node, Address: o.address, Incarnation: o.incarnation, RaftId: o.raftID,
+			})
 		}
 	}
 	if p.newest == 0 {

@@ -27,13 +27,19 @@ type told struct {
 }
 
 func newTold(t *testing.T, members ...string) *told {
-	w := &told{t: t, world: sim.NewWorld(1, sim.Options{}), members: make(map[string]*Member), nodes: make(map[string]*sim.Node)}
+	w := &told{
+		t: t, world: sim.NewWorld(1, sim.Options{}), members: make(map[string]*Member),
+		nodes: make(map[string]*sim.Node),
+	}
 	master := w.world.Client("m").Runtime()
 	_, err := master.SpawnRoot("member", func() runtime.Actor {
 		return scripted(func(ctx *runtime.Context, msg any) {
 			if g, ok := msg.(*messages.Greet); ok {
 				w.greeted++
-				r := &messages.GreetReply{Header: messages.ReplyHeader(g.Header), ClusterId: "c", Generation: 1, Node: "m", Address: "m", Incarnation: 1}
+				r := &messages.GreetReply{
+					Header: messages.ReplyHeader(g.Header), ClusterId: "c", Generation: 1, Node: "m", Address: "m",
+					Incarnation: 1,
+				}
 				r.Peers, r.Roster = w.roster.After(g.Roster, greetPage)
 				ctx.Reply(r)
 			}
@@ -42,10 +48,17 @@ func newTold(t *testing.T, members ...string) *told {
 	require.NoError(t, err)
 	for i, name := range members {
 		cfg := Config{
-			Path: "member", NodePath: "node", GatewayPath: "gateway", WorkerPath: "worker", LogPath: "log", MembershipPath: "membership", CoordinatorPath: "coordinator",
-			Worker: &messages.WorkerRow{}, Boot: uint64(i + 1), HeartbeatInterval: time.Hour, MasterInterval: 100 * time.Millisecond,
-			Identity:   func() datadir.NodeFile { return datadir.NodeFile{ClusterID: "c", Generation: 1, RaftID: uint64(i + 1)} },
-			UpdateNode: func(func(*datadir.NodeFile)) error { return nil }, HoldsLog: func() (bool, error) { return false, nil },
+			Path: "member", NodePath: "node", GatewayPath: "gateway", WorkerPath: "worker", LogPath: "log",
+			MembershipPath: "membership", CoordinatorPath: "coordinator",
+			Worker: &messages.WorkerRow{}, Boot: uint64(i + 1), HeartbeatInterval: time.Hour,
+			MasterInterval: 100 * time.Millisecond,
+			Identity: func() datadir.NodeFile {
+				return datadir.NodeFile{
+					ClusterID: "c", Generation: 1, RaftID: uint64(i + 1),
+				}
+			},
+			UpdateNode: func(func(*datadir.NodeFile)) error { return nil },
+			HoldsLog:   func() (bool, error) { return false, nil },
 		}
 		w.nodes[name] = w.world.Client(name)
 		_, err := w.nodes[name].Runtime().SpawnRoot("member", func() runtime.Actor {
@@ -66,15 +79,18 @@ func (f scripted) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 // join lets the log learn of nodes.
 func (w *told) join(from, to int) {
 	for i := from; i <= to; i++ {
-		w.roster.Put(&messages.Peer{Node: fmt.Sprintf("n-%05d", i), Address: fmt.Sprintf("n-%05d", i), Incarnation: 1, RaftId: uint64(i), ChangedAt: uint64(i)})
+		w.roster.Put(&messages.Peer{
+			Node: fmt.Sprintf("n-%05d", i), Address: fmt.Sprintf("n-%05d", i), Incarnation: 1, RaftId: uint64(i),
+			ChangedAt: uint64(i),
+		})
 	}
 }
 
 // word is the master's, with what changed after an index, to some members.
 func (w *told) word(after uint64, to ...string) {
 	m := &messages.MasterReady{
-		Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: 1, Ready: true, Cluster: &messages.ClusterRow{ClusterId: "c"},
-		Roster: w.roster.Newest(), RosterAfter: after,
+		Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: 1, Ready: true,
+		Cluster: &messages.ClusterRow{ClusterId: "c"}, Roster: w.roster.Newest(), RosterAfter: after,
 	}
 	m.Peers, _ = w.roster.After(after, greetPage)
 	host := w.world.Node("m").Runtime().(runtime.Host)
@@ -97,10 +113,15 @@ func TestMember_AsksAgainWhereItWasSentWhenTheFirstGreetingWasLost(t *testing.T)
 	w := &told{t: t, world: sim.NewWorld(1, sim.Options{}), members: make(map[string]*Member)}
 	spawn := func(name string, boot uint64, join ...string) {
 		cfg := Config{
-			Path: "member", NodePath: "node", GatewayPath: "gateway", WorkerPath: "worker", LogPath: "log", MembershipPath: "membership", CoordinatorPath: "coordinator",
-			Worker: &messages.WorkerRow{}, Boot: boot, HeartbeatInterval: time.Hour, MasterInterval: 100 * time.Millisecond, Join: join,
-			Identity:   func() datadir.NodeFile { return datadir.NodeFile{ClusterID: "c", Generation: 1, RaftID: boot} },
-			UpdateNode: func(func(*datadir.NodeFile)) error { return nil }, HoldsLog: func() (bool, error) { return false, nil },
+			Path: "member", NodePath: "node", GatewayPath: "gateway", WorkerPath: "worker", LogPath: "log",
+			MembershipPath: "membership", CoordinatorPath: "coordinator",
+			Worker: &messages.WorkerRow{}, Boot: boot, HeartbeatInterval: time.Hour,
+			MasterInterval: 100 * time.Millisecond, Join: join,
+			Identity: func() datadir.NodeFile {
+				return datadir.NodeFile{ClusterID: "c", Generation: 1, RaftID: boot}
+			},
+			UpdateNode: func(func(*datadir.NodeFile)) error { return nil },
+			HoldsLog:   func() (bool, error) { return false, nil },
 		}
 		_, err := w.world.Client(name).Runtime().SpawnRoot("member", func() runtime.Actor {
 			w.members[name] = New(cfg)
@@ -173,7 +194,9 @@ func TestMember_ARefusalOfWhoHadTheAddressBeforeIsNotForThisProcess(t *testing.T
 	refused := messages.FromError(model.Errorf(model.CodeConflict, "join", "it is a copy or an old backup"))
 	for _, boot := range []uint64{w.members["a"].cfg.Boot + 1, w.members["a"].cfg.Boot} {
 		require.True(t, w.nodes["a"].Up())
-		host.System().Root.Send(host.Local("member"), &messages.GreetReply{Node: "m", ClusterId: "c", Boot: boot, Error: refused})
+		host.System().Root.Send(host.Local("member"), &messages.GreetReply{
+			Node: "m", ClusterId: "c", Boot: boot, Error: refused,
+		})
 		host.System().Root.Send(host.Local("member"), &messages.HeartbeatAck{Node: "m", Boot: boot, Error: refused})
 		w.world.Run(time.Second)
 	}
@@ -186,13 +209,17 @@ func TestMember_ANodeThatStartsAgainWhileItsOldPlaceIsAskedIsTakenIn(t *testing.
 	w := newTold(t, "a")
 	host := w.nodes["a"].Runtime().(runtime.Host)
 	greets := func(incarnation, boot uint64, address string) {
-		host.System().Root.Send(host.Local("member"), &messages.Greet{Header: &messages.Header{}, Node: "b", ClusterId: "c", Incarnation: incarnation, Boot: boot, Address: address})
+		host.System().Root.Send(host.Local("member"), &messages.Greet{
+			Header: &messages.Header{}, Node: "b", ClusterId: "c", Incarnation: incarnation, Boot: boot,
+			Address: address,
+		})
 		w.world.Run(10 * time.Millisecond)
 	}
 	greets(1, 11, "first place")
 	greets(2, 12, "second place") // the first one is asked, in vain
 	host.System().Root.Send(host.Local("member"), &messages.GreetReply{
-		Node: "m", ClusterId: "c", Generation: 1, Peers: []*messages.Peer{{Node: "b", Address: "third place", Incarnation: 3}},
+		Node: "m", ClusterId: "c", Generation: 1,
+		Peers: []*messages.Peer{{Node: "b", Address: "third place", Incarnation: 3}},
 	})
 	w.world.Run(time.Second)
 	greets(3, 13, "third place")

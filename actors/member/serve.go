@@ -26,7 +26,9 @@ func (m *Member) serve(ctx *runtime.Context) {
 	now := ctx.Now()
 	if m.masterSilent(ctx) {
 		if m.master.GetReady() {
-			ctx.Send(ctx.Runtime().Local(m.cfg.GatewayPath), &messages.MasterReady{EpochTerm: m.master.EpochTerm, Reason: cmp.Or(m.noMasterReason, "the master is silent")})
+			ctx.Send(ctx.Runtime().Local(m.cfg.GatewayPath), &messages.MasterReady{
+				EpochTerm: m.master.EpochTerm, Reason: cmp.Or(m.noMasterReason, "the master is silent"),
+			})
 		}
 		m.findMaster(ctx)
 	}
@@ -94,7 +96,9 @@ func (m *Member) greetUnheard(ctx *runtime.Context) {
 	}
 	own := ctx.Runtime().Address()
 	unheard := func(addresses []string) []string {
-		return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool { return address == own || lately[address] })
+		return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
+			return address == own || lately[address]
+		})
 	}
 	join, others := unheard(m.cfg.Join), unheard(slices.Concat(m.asked, m.hints))
 	for i := range min(greetsPerTick, len(join)) {
@@ -145,7 +149,8 @@ func (m *Member) keepInterval(ctx *runtime.Context, askedInterval time.Duration)
 		return
 	}
 	if askedInterval != m.cfg.HeartbeatInterval {
-		ctx.Log().Warn("the master has a different heartbeat_interval; this node follows the master. Set the same value on all nodes",
+		ctx.Log().Warn("the master has a different heartbeat_interval; this node follows the master. "+
+			"Set the same value on all nodes",
 			"master", askedInterval, "own", m.cfg.HeartbeatInterval)
 	}
 	m.askedInterval = askedInterval
@@ -165,9 +170,10 @@ func (m *Member) beat(ctx *runtime.Context) {
 	m.beats++
 	id := m.cfg.Identity()
 	beat := &messages.Heartbeat{
-		Header: &messages.Header{}, Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(), Boot: m.cfg.Boot,
-		Address: ctx.Runtime().Address(), Capacity: m.capacity, Worker: m.worker(ctx, &id), Sequence: m.beats, ClusterId: string(id.ClusterID),
-		ClockUnixMs: ctx.WallClock().UnixMilli(),
+		Header: &messages.Header{}, Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
+		Boot:    m.cfg.Boot,
+		Address: ctx.Runtime().Address(), Capacity: m.capacity, Worker: m.worker(ctx, &id), Sequence: m.beats,
+		ClusterId: string(id.ClusterID), ClockUnixMs: ctx.WallClock().UnixMilli(),
 	}
 	for _, node := range slices.Sorted(maps.Keys(m.peers)) {
 		if p := m.peers[node]; p.latency > 0 && len(beat.Latency) < 64 {
@@ -184,7 +190,8 @@ func (m *Member) ping(ctx *runtime.Context) {
 		m.pinged++
 		p := m.peers[node]
 		p.ping, p.pingAt = ctx.Rand(), ctx.Now()
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.Path), &messages.AreYouThere{Header: &messages.Header{Request: p.ping}})
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.Path),
+			&messages.AreYouThere{Header: &messages.Header{Request: p.ping}})
 	}
 }
 
@@ -206,7 +213,8 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 		return // from another cluster, one of whose nodes had this address before
 	}
 	epoch := model.Epoch{Generation: r.EpochGeneration, Term: r.EpochTerm}
-	if epoch.Less(m.epoch()) || clusterOf(r) == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.EpochGeneration, r.Node) {
+	if epoch.Less(m.epoch()) ||
+		clusterOf(r) == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.EpochGeneration, r.Node) {
 		return
 	}
 	fresh := m.master == nil || m.epoch().Less(epoch) || m.master.Node != r.Node

@@ -19,7 +19,8 @@ type sentSettings struct {
 // passSettings sends the cluster's settings to the worker of this node.
 func (m *Member) passSettings(ctx *runtime.Context, row *messages.ClusterRow) {
 	now, version := ctx.Now(), row.GetSettings().GetVersion()
-	if row == nil || version == m.settings.version && !m.settings.at.IsZero() && now.Sub(m.settings.at) < settingsAgain {
+	if row == nil ||
+		version == m.settings.version && !m.settings.at.IsZero() && now.Sub(m.settings.at) < settingsAgain {
 		return
 	}
 	m.settings = sentSettings{version: version, at: now}

@@ -26,7 +26,8 @@ func TestMember_GivesTheWorkerTheNewestSettingsAndTellsThemAgain(t *testing.T) {
 	say := func(settings *messages.Settings, rounds int) {
 		for range rounds {
 			rt.(runtime.Host).System().Root.Send(rt.Local("member"), &messages.MasterReady{
-				Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: 1, Ready: true, Cluster: &messages.ClusterRow{ClusterId: "c", Generation: 1, Settings: settings},
+				Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: 1, Ready: true,
+				Cluster: &messages.ClusterRow{ClusterId: "c", Generation: 1, Settings: settings},
 			})
 			w.world.Run(time.Second)
 		}

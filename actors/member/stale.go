@@ -51,7 +51,8 @@ func (m *Member) restored(ctx *runtime.Context, refusal error) bool {
 	if above == 0 {
 		return false
 	}
-	ctx.Log().Warn("the disk of this node was restored from an older state; it starts again, with its volumes", "reason", e.Message)
+	ctx.Log().Warn("the disk of this node was restored from an older state; it starts again, with its volumes",
+		"reason", e.Message)
 	update := m.cfg.UpdateNode
 	ctx.Offload(func() any {
 		err := update(func(n *datadir.NodeFile) {

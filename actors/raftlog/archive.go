@@ -36,7 +36,9 @@ func (l *Log) onReadLog(ctx *runtime.Context, m *messages.ReadLog) {
 		reply.Error = messages.FromError(err)
 		for i := range entries {
 			e := &entries[i]
-			reply.Entries = append(reply.Entries, &messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data})
+			reply.Entries = append(reply.Entries, &messages.LogEntry{
+				Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data,
+			})
 		}
 		return &logRead{to: to, reply: reply}
 	})

@@ -47,26 +47,31 @@ func (l *Log) awaitCommitted(ctx *runtime.Context) {
 		return // the snapshot may have the missing entry
 	}
 	if index, _ := l.end(); l.applied > index {
-		// The catalog has installed a snapshot that Raft refused, because a new term had begun. At the next start the log
-		// continues after that snapshot.
+		// The catalog has installed a snapshot that Raft refused, because a new term had begun. At the next start the
+		// log continues after that snapshot.
 		ctx.Runtime().Halt(model.Errorf(model.CodeUnavailable, "follow the log",
-			"the log of this node ends at entry %d, and its catalog has a snapshot of entry %d: %w", index, l.applied, runtime.ErrStartAgain))
+			"the log of this node ends at entry %d, and its catalog has a snapshot of entry %d: %w", index, l.applied,
+			runtime.ErrStartAgain))
 		return
 	}
 	newest := l.newestInContact(ctx)
-	if !newest.Before(l.history.floor) || !logconf.Quorum(l.conf, func(id uint64) bool { return l.inContact(ctx, id) }) {
+	if !newest.Before(l.history.floor) ||
+		!logconf.Quorum(l.conf, func(id uint64) bool { return l.inContact(ctx, id) }) {
 		return // either a voter with the entry can be elected, or no voter can
 	}
 	if a.on == "" {
 		a.on = l.nodesWithEntry(ctx)
-		a.reason = fmt.Sprintf("there is no master: the newest changes, up to entry %d of the log, are on none of the voters in contact, but probably on %s; start it. "+
-			"The cluster waits for it until %s. Then it continues without these changes, and reapplies them when the node comes back",
+		a.reason = fmt.Sprintf("there is no master: the newest changes, up to entry %d of the log, "+
+			"are on none of the voters in contact, but probably on %s; start it. "+
+			"The cluster waits for it until %s. Then it continues without these changes, and reapplies them when the "+
+			"node comes back",
 			l.history.floor.Index, a.on, ctx.Now().Add(l.awaitFor()).UTC().Format(time.RFC3339))
 	}
 	if a.waited += l.cfg.Tick; !a.over && a.waited < l.awaitFor() {
 		return
 	}
-	ctx.Log().Warn("the cluster goes on without the newest changes: no voter in contact has them; they are made again when a node that has them comes back",
+	ctx.Log().Warn("the cluster goes on without the newest changes: no voter in contact has them; "+
+		"they are made again when a node that has them comes back",
 		"probably_on", a.on, "committed", l.history.floor.Index, "newest_here", newest.Index)
 	// A voter with a restored disk may have voted in terms that it has forgotten, so the next term must be a new one.
 	l.history.led = false

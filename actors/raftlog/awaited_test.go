@@ -43,11 +43,13 @@ func TestLog_ACommittedEntryThatNoVoterInContactHasIsAwaitedAndThenGivenUp(t *te
 		clear(r.meant) // what is given up is replaced
 
 		led := func() bool { return forgetful.leads() || lagging.leads() }
-		require.False(t, r.world.RunUntil(led, awaitAtLeast-time.Second), "seed %d: somebody leads without what was committed, and nobody waited", seed)
+		require.False(t, r.world.RunUntil(led, awaitAtLeast-time.Second),
+			"seed %d: somebody leads without what was committed, and nobody waited", seed)
 		require.NotNil(t, lagging.why, "seed %d", seed)
 		assert.Contains(t, lagging.why.Reason, "probably on "+knows.name+"; start it", "seed %d", seed)
 		require.True(t, r.world.RunUntil(led, time.Minute), "seed %d: two of three voters never have a master", seed)
-		assert.Greater(t, r.leader().leading.Term, term, "seed %d: a vote of this term may have been given before", seed)
+		assert.Greater(t, r.leader().leading.Term, term,
+			"seed %d: a vote of this term may have been given before", seed)
 		r.command()
 	}
 }

@@ -34,8 +34,8 @@ type history struct {
 	doubt      string
 	doubtSince time.Time
 	doubtUpTo  uint64 // the log had entries up to here
-	// restored says why the disk counts as restored from an older state (datadir.NodeFile.RestoredDisk). It stays set when
-	// the log is complete again, because the node may have given votes that it has forgotten.
+	// restored says why the disk counts as restored from an older state (datadir.NodeFile.RestoredDisk). It stays set
+	// when the log is complete again, because the node may have given votes that it has forgotten.
 	restored     string
 	startedAt    uint64             // newest entry that was known to be committed when this node started
 	replaced     bool               // the cluster has other entries in place of some that are committed here
@@ -55,7 +55,9 @@ type leaver struct {
 func (l *Log) newLeaver() *leaver { return &leaver{l.committed, make(map[uint64]bool)} }
 
 func newHistory() history {
-	return history{reported: make(map[uint64]uint64), ends: make(map[uint64]logconf.Position), leaving: make(map[uint64]*leaver)}
+	return history{
+		reported: make(map[uint64]uint64), ends: make(map[uint64]logconf.Position), leaving: make(map[uint64]*leaver),
+	}
 }
 
 // doubtIntervals is how long a voter that has lost entries keeps out of elections. If there is still no leader after
@@ -66,8 +68,10 @@ const doubtIntervals = 10
 func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 	id := l.cfg.Identity()
 	m := &messages.RaftMessages{
-		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to, Node: string(ctx.Runtime().Node()),
-		Term: l.state.GetTerm(), Remembered: l.history.reported[to], Leaving: l.history.replaced || l.history.doubt+l.history.restored != "",
+		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to,
+		Node: string(ctx.Runtime().Node()),
+		Term: l.state.GetTerm(), Remembered: l.history.reported[to],
+		Leaving: l.history.replaced || l.history.doubt+l.history.restored != "",
 	}
 	m.Last, m.LastTerm = l.end()
 	if term := l.termAt(l.committed); term != 0 {
@@ -95,7 +99,8 @@ func (l *Log) canSpare(ctx *runtime.Context, member uint64) bool {
 	}
 	progress := l.progress(ctx)
 	spare := logconf.Quorum(l.conf, func(id uint64) bool {
-		return id != member && (id == l.cfg.RaftID || leaver.spoken[id] && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= leaver.committed)
+		return id != member && (id == l.cfg.RaftID ||
+			leaver.spoken[id] && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= leaver.committed)
 	})
 	if spare {
 		l.history.released = member
@@ -119,7 +124,8 @@ func (l *Log) passLeadOn(ctx *runtime.Context) {
 	}
 	best, progress := uint64(0), l.progress(ctx)
 	for _, id := range l.conf.Voters {
-		if d.leaving[id] == nil && progress[id].GetRecentlyActive() && progress[id].GetMatch() > progress[best].GetMatch() {
+		if d.leaving[id] == nil && progress[id].GetRecentlyActive() &&
+			progress[id].GetMatch() > progress[best].GetMatch() {
 			best = id
 		}
 	}
@@ -131,7 +137,8 @@ func (l *Log) passLeadOn(ctx *runtime.Context) {
 		ctx.Log().Info("the lead cannot be passed on yet", "error", err)
 		return
 	}
-	ctx.Log().Warn("this node passes the lead on: its disk was restored, and it gets a new Raft id", "reason", d.restored)
+	ctx.Log().Warn("this node passes the lead on: its disk was restored, and it gets a new Raft id",
+		"reason", d.restored)
 }
 
 // termAt returns the term of an entry, or 0 if this node no longer has it.
@@ -153,7 +160,8 @@ func (l *Log) own() logconf.Own {
 		last = l.committed
 	}
 	return logconf.Own{
-		Term: l.state.GetTerm(), Last: last, Committed: logconf.Position{Term: l.termAt(l.committed), Index: l.committed}, TermAt: l.termAt,
+		Term: l.state.GetTerm(), Last: last,
+		Committed: logconf.Position{Term: l.termAt(l.committed), Index: l.committed}, TermAt: l.termAt,
 	}
 }
 
@@ -187,10 +195,12 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 // content, because its own log has lost entries.
 func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	w := logconf.Word{
-		Term: m.Term, Committed: logconf.Position{Term: m.CommittedTerm, Index: m.Committed}, Confirmed: m.Confirmed, Remembered: m.Remembered,
+		Term: m.Term, Committed: logconf.Position{Term: m.CommittedTerm, Index: m.Committed}, Confirmed: m.Confirmed,
+		Remembered: m.Remembered,
 	}
 	if l.history.awaited.over && !logconf.Voter(l.conf, m.From) {
-		w.Committed = logconf.Position{} // a learner cannot be elected: entries that only learners have are given up, too
+		// a learner cannot be elected: entries that only learners have are given up, too
+		w.Committed = logconf.Position{}
 	}
 	if l.history.floor.Before(w.Committed) {
 		l.history.floor = w.Committed
@@ -255,7 +265,9 @@ func (l *Log) judge(ctx *runtime.Context, node string, own logconf.Own, w logcon
 	if why := logconf.Forgotten(own, w); why != "" {
 		if d.doubt == "" {
 			d.doubtSince = ctx.Now()
-			ctx.Log().Warn("the log of this node lacks entries that it once had; was its disk restored from an older state?", "reason", why, "told_by", node)
+			ctx.Log().Warn(
+				"the log of this node lacks entries that it once had; was its disk restored from an older state?",
+				"reason", why, "told_by", node)
 		}
 		if d.restored == "" {
 			d.restored = why
@@ -308,7 +320,8 @@ func (l *Log) giveUp(ctx *runtime.Context, node, why string, replacedFrom uint64
 	l.history.givingUp = true
 	update := l.cfg.UpdateNode
 	reason := model.Errorf(model.CodeStaleEpoch, "follow the log",
-		"the log of this node has lost entries or votes, as %s reports: %s. The node starts again under a new Raft id; its volumes stay in use: %w", node, why, runtime.ErrStartAgain)
+		"the log of this node has lost entries or votes, as %s reports: %s. "+
+			"The node starts again under a new Raft id; its volumes stay in use: %w", node, why, runtime.ErrStartAgain)
 	ctx.Offload(func() any {
 		return &gaveUp{reason, update(func(n *datadir.NodeFile) { n.GaveUpLog, n.ReplacedFrom = why, replacedFrom })}
 	})
@@ -316,7 +329,9 @@ func (l *Log) giveUp(ctx *runtime.Context, node, why string, replacedFrom uint64
 
 func (l *Log) onGaveUp(ctx *runtime.Context, m *gaveUp) {
 	if m.err != nil {
-		ctx.Log().Error("cannot record in node.yaml that the log of this node is given up; the next start will find out again", "error", m.err)
+		ctx.Log().Error(
+			"cannot record in node.yaml that the log of this node is given up; the next start will find out again",
+			"error", m.err)
 	}
 	ctx.Runtime().Halt(m.reason)
 }
@@ -326,7 +341,8 @@ func (l *Log) onGaveUp(ctx *runtime.Context, m *gaveUp) {
 // itself.
 func (l *Log) compare(ctx *runtime.Context, frame *messages.RaftMessages, m *raftpb.Message) bool {
 	own, prev := l.own(), logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}
-	if m.GetType() != raftpb.MessageType_MsgApp || m.GetTerm() < own.Term || prev.Index >= own.Committed.Index || m.GetTerm() == own.Committed.Term {
+	if m.GetType() != raftpb.MessageType_MsgApp || m.GetTerm() < own.Term || prev.Index >= own.Committed.Index ||
+		m.GetTerm() == own.Committed.Term {
 		return false
 	}
 	terms := make([]uint64, 0, len(m.GetEntries()))
@@ -353,8 +369,10 @@ func (l *Log) compare(ctx *runtime.Context, frame *messages.RaftMessages, m *raf
 	case !frame.Spare:
 		l.history.replaced = true // the leader learns of it, and says when this node may give up its log
 	default:
-		l.giveUp(ctx, frame.Node, fmt.Sprintf("entry %d was committed in term %d here, and the cluster has another one of term %d in its place",
-			at, own.TermAt(at), terms[at-prev.Index-1]), at)
+		l.giveUp(ctx, frame.Node,
+			fmt.Sprintf(
+				"entry %d was committed in term %d here, and the cluster has another one of term %d in its place",
+				at, own.TermAt(at), terms[at-prev.Index-1]), at)
 	}
 	return true
 }

@@ -35,7 +35,8 @@ func TestLog_AVoterThatHasForgottenSomethingStaysAsLongAsTheOthersAreNoMajority(
 		forgetful.restoreDisk(old)
 		last := r.command()
 		r.until("it does not learn again what it had forgotten", func() bool { return forgetful.applied(last) })
-		assert.True(t, forgetful.node.Up(), "seed %d: without it nothing can be committed: %v", seed, forgetful.node.Halted())
+		assert.True(t, forgetful.node.Up(),
+			"seed %d: without it nothing can be committed: %v", seed, forgetful.node.Halted())
 		assert.Empty(t, forgetful.file.GaveUpLog, "seed %d", seed)
 
 		away.node.Restart()
@@ -88,7 +89,8 @@ func TestLog_AVoterThatHasForgottenSomethingKeepsOutOfElectionsForAWhile(t *test
 		})
 		r.world.Run(doubtIntervals*interval - rigTick)
 		for _, m := range []*member{forgetful, other} {
-			assert.False(t, m.leading.GetLeading(), "seed %d: %s was elected with the vote of one that has forgotten something", seed, m.name)
+			assert.False(t, m.leading.GetLeading(),
+				"seed %d: %s was elected with the vote of one that has forgotten something", seed, m.name)
 		}
 		r.command()
 	}

@@ -57,8 +57,8 @@ func (l *Log) dropReads(ctx *runtime.Context) {
 
 func (l *Log) announce(ctx *runtime.Context) {
 	ctx.Send(ctx.Runtime().Local(l.cfg.OwnerPath), &messages.LeadershipChanged{
-		Leader: string(l.nodeOf(ctx, l.leader)), Term: l.term, Leading: l.leading && !l.silence.cutOff, OwnTermApplied: l.ownTermDone,
-		Election: l.succession.election,
+		Leader: string(l.nodeOf(ctx, l.leader)), Term: l.term, Leading: l.leading && !l.silence.cutOff,
+		OwnTermApplied: l.ownTermDone, Election: l.succession.election,
 	})
 }
 
@@ -107,7 +107,9 @@ func (l *Log) finishReads(ctx *runtime.Context, states []raft.ReadState) {
 			continue
 		}
 		delete(l.reads, id)
-		ctx.Send(r.from, &messages.ReadIndexReply{Header: &messages.Header{Request: r.request}, Index: s.Index, Term: l.term})
+		ctx.Send(r.from, &messages.ReadIndexReply{
+			Header: &messages.Header{Request: r.request}, Index: s.Index, Term: l.term,
+		})
 	}
 }
 

@@ -76,7 +76,8 @@ func (l *Log) leaderlessReason(now time.Time) string {
 		return l.loneVoterReason()
 	}
 	if l.isStandby() {
-		return "the master is silent, and no other node votes; start it, or, if it is gone for good, let this standby take over: 'tiercel takeover --help'"
+		return "the master is silent, and no other node votes; start it, or, if it is gone for good, " +
+			"let this standby take over: 'tiercel takeover --help'"
 	}
 	heard := func(id uint64) bool { return id == l.cfg.RaftID || now.Sub(l.peers.heard[id]) < l.leaderlessWindow() }
 	if logconf.Quorum(l.conf, heard) {
@@ -94,5 +95,7 @@ func (l *Log) leaderlessReason(now time.Time) string {
 	}
 	slices.Sort(missing)
 	all := len(l.conf.Voters)
-	return fmt.Sprintf("there is no master: this node hears %d of the %d voters, and %d must agree; start the others: %s (if they run, or are gone for good: 'tiercel takeover --help')", all-len(missing), all, all/2+1, strings.Join(missing, ", "))
+	return fmt.Sprintf("there is no master: this node hears %d of the %d voters, and %d must agree; "+
+		"start the others: %s (if they run, or are gone for good: 'tiercel takeover --help')", all-len(missing), all,
+		all/2+1, strings.Join(missing, ", "))
 }

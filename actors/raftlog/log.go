@@ -106,7 +106,10 @@ type heldRead struct {
 
 // New makes the actor.
 func New(cfg Config) *Log {
-	return &Log{cfg: cfg, reads: make(map[uint64]heldRead), conf: &raftpb.ConfState{}, peers: newPeers(), silence: newSilence(), history: newHistory()}
+	return &Log{
+		cfg: cfg, reads: make(map[uint64]heldRead), conf: &raftpb.ConfState{}, peers: newPeers(), silence: newSilence(),
+		history: newHistory(),
+	}
 }
 
 type tick struct{}
@@ -216,7 +219,8 @@ func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 	for _, c := range m.Commands {
 		data, err := messages.MarshalDeterministic(c)
 		if err == nil && len(data) > model.MaxCommandBytes {
-			err = model.Errorf(model.CodeTooLarge, "propose", "a command of %d bytes is above the limit of %d", len(data), model.MaxCommandBytes)
+			err = model.Errorf(model.CodeTooLarge, "propose",
+				"a command of %d bytes is above the limit of %d", len(data), model.MaxCommandBytes)
 		}
 		if err != nil {
 			ctx.Reply(dropped(m, err))
@@ -240,7 +244,8 @@ func (l *Log) refuseProposal() error {
 	case l.silence.cutOff:
 		return model.Errorf(model.CodeNoMaster, "propose", "this node is out of contact with the other voters")
 	case l.diskFull:
-		return model.Errorf(model.CodeClusterFull, "propose", "the disk of the log is full; free some space, the write is tried again")
+		return model.Errorf(model.CodeClusterFull, "propose",
+			"the disk of the log is full; free some space, the write is tried again")
 	}
 	return nil
 }
@@ -263,8 +268,11 @@ func (l *Log) onReadIndex(ctx *runtime.Context, m *messages.ReadIndex) {
 	case !l.ownTermDone:
 		l.held = append(l.held, read)
 	case l.diskFull && l.alone():
-		// Raft waits for the disk. But a lone voter that has applied an entry of its term knows the commit index by itself.
-		ctx.Send(read.from, &messages.ReadIndexReply{Header: &messages.Header{Request: read.request}, Index: l.committed, Term: l.term})
+		// Raft waits for the disk. But a lone voter that has applied an entry of its term knows the commit index by
+		// itself.
+		ctx.Send(read.from, &messages.ReadIndexReply{
+			Header: &messages.Header{Request: read.request}, Index: l.committed, Term: l.term,
+		})
 	default:
 		l.startRead(read)
 		l.advanceAll(ctx)

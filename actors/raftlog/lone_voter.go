@@ -49,7 +49,9 @@ func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
 	case l.install != nil || l.ready != nil || len(silent) > 0 && ctx.Now().Before(a.until):
 		return true
 	case len(silent) > 0:
-		ctx.Log().Warn("this node leads although its standby has not answered. If the disk of this node was restored from an older state, changes that only the standby has will be set aside there", "silent", silent)
+		ctx.Log().Warn("this node leads although its standby has not answered. "+
+			"If the disk of this node was restored from an older state, changes that only the standby has will be "+
+			"set aside there", "silent", silent)
 	}
 	a.on = false
 	l.raiseTerm(ctx)
@@ -95,7 +97,8 @@ func (l *Log) sendMissing(ctx *runtime.Context, ask, reply *messages.RaftMessage
 		return
 	}
 	if term := l.termAt(ask.Last); term != 0 && term != ask.LastTerm {
-		ctx.Log().Error("the logs of the only voter and of its standby contradict each other; 'tiercel takeover' lets one of them go on, and sets the other aside",
+		ctx.Log().Error("the logs of the only voter and of its standby contradict each other; "+
+			"'tiercel takeover' lets one of them go on, and sets the other aside",
 			"voter", ask.Node, "entry", ask.Last, "term", term, "term_there", ask.LastTerm)
 		return
 	}
@@ -136,8 +139,11 @@ func (l *Log) noteLearner(ctx *runtime.Context, m *messages.RaftMessages) {
 // loneVoterReason returns why this node does not lead yet, for people.
 func (l *Log) loneVoterReason() string {
 	if l.loneVoter.behind != "" {
-		return fmt.Sprintf("the log of this node lacks entries that its standby %s has confirmed; it fetches them before it leads; if that does not end, the log of %s says why", l.loneVoter.behind, l.loneVoter.behind)
+		return fmt.Sprintf("the log of this node lacks entries that its standby %s has confirmed; "+
+			"it fetches them before it leads; if that does not end, the log of %s says why", l.loneVoter.behind,
+			l.loneVoter.behind)
 	}
-	return fmt.Sprintf("this node is the only voter, and asks its standby what it has confirmed; start %s, or wait: without an answer this node leads after %v",
+	return fmt.Sprintf("this node is the only voter, and asks its standby what it has confirmed; start %s, or wait: "+
+		"without an answer this node leads after %v",
 		strings.Join(l.unanswered(), ", "), l.loneVoter.patience)
 }

@@ -61,7 +61,8 @@ func TestLog_ALoneVoterTakesWhatItHasForgottenFromItsStandbyBeforeItLeads(t *tes
 			r.until("its standby does not get it", func() bool { return standby.wal.Last() > last })
 			r.world.Isolate(standby.node.ID())
 			r.until("it is not applied", func() bool { return voter.applied(newest) })
-			require.False(t, standby.applied(newest), "the standby has confirmed it, and never heard that it is committed")
+			require.False(t, standby.applied(newest),
+				"the standby has confirmed it, and never heard that it is committed")
 			all := slices.Clone(voter.now.proposals)
 			standby.node.Crash(true)
 			voter.restoreDisk(old)

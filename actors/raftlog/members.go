@@ -75,7 +75,8 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 func (l *Log) judgeVoters(m *messages.ChangeVoters, progress map[uint64]*messages.LogProgress) error {
 	const op = "change voters"
 	if len(m.Voters) == 0 || len(m.Voters) < len(l.conf.Voters) && !m.AllowFewer {
-		return model.Errorf(model.CodeConflict, op, "%d voters instead of %d: the set is never shrunk by itself", len(m.Voters), len(l.conf.Voters))
+		return model.Errorf(model.CodeConflict, op,
+			"%d voters instead of %d: the set is never shrunk by itself", len(m.Voters), len(l.conf.Voters))
 	}
 	live := 0
 	for _, id := range m.Voters {
@@ -121,7 +122,8 @@ func (l *Log) transfer(ctx *runtime.Context, to uint64) error {
 	case !slices.Contains(l.conf.Voters, to):
 		return model.Errorf(model.CodeConflict, op, "the node does not vote")
 	case l.history.leaving[to] != nil:
-		return model.Errorf(model.CodeConflict, op, "the disk of the node was restored from an older state; it votes again in a moment, under a new Raft id")
+		return model.Errorf(model.CodeConflict, op,
+			"the disk of the node was restored from an older state; it votes again in a moment, under a new Raft id")
 	case !p.GetRecentlyActive():
 		return model.Errorf(model.CodeConflict, op, "the node was not heard for %d ms", p.GetSilentMs())
 	case !p.GetCaughtUp(): // during the transfer Raft takes no proposals until the other voter has all entries
@@ -137,8 +139,8 @@ func (l *Log) onDescribe(ctx *runtime.Context, m *messages.DescribeLog) {
 		ctx.Log().Error("the voters cannot be encoded", "error", err)
 	}
 	reply := &messages.DescribeLogReply{
-		Header: messages.ReplyHeader(m.Header), Term: l.term, Leading: l.leading && !l.silence.cutOff, Leader: l.leader, ConfState: conf,
-		Committed: l.committed, Applied: l.applied, RaftId: l.cfg.RaftID,
+		Header: messages.ReplyHeader(m.Header), Term: l.term, Leading: l.leading && !l.silence.cutOff, Leader: l.leader,
+		ConfState: conf, Committed: l.committed, Applied: l.applied, RaftId: l.cfg.RaftID,
 	}
 	progress := l.progress(ctx)
 	for _, id := range slices.Concat(l.conf.Voters, l.conf.Learners) {

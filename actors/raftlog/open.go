@@ -95,7 +95,8 @@ func readStartState(w *wal.Log, committed uint64, m *messages.CatalogLoaded, t l
 	b.base = max(committed, m.Applied)
 	if last := w.Last(); b.base > last || m.Applied+1 < w.First() {
 		b.err = model.Errorf(model.CodeCorrupt, "open log",
-			"log/ holds entries %d to %d but the catalog is at %d and %d were committed: a piece of the log is missing. %s",
+			"log/ holds entries %d to %d but the catalog is at %d and %d were committed: "+
+				"a piece of the log is missing. %s",
 			w.First(), last, m.Applied, committed, wal.DamagedHelp)
 		return b
 	}
@@ -183,7 +184,8 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 	var err error
 	l.node, err = raft.NewRawNode(&raft.Config{
 		ID: l.cfg.RaftID, ElectionTick: l.cfg.ElectionTicks, HeartbeatTick: l.cfg.HeartbeatTicks,
-		Storage: l.storage, Applied: b.base, MaxSizePerMsg: maxMessageBytes, MaxCommittedSizePerReady: deliverChunkBytes,
+		Storage: l.storage, Applied: b.base, MaxSizePerMsg: maxMessageBytes,
+		MaxCommittedSizePerReady:  deliverChunkBytes,
 		MaxUncommittedEntriesSize: maxUncommittedBytes, MaxInflightMsgs: maxInflight, CheckQuorum: true, PreVote: true,
 		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: raftLogger{ctx.Log()},
 	})
@@ -191,7 +193,8 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 		return err
 	}
 	l.silence.began(ctx.Now())
-	l.history.restored, l.history.startedAt, l.history.doubtSince = l.cfg.Identity().RestoredDisk, l.committed, ctx.Now()
+	l.history.restored, l.history.startedAt, l.history.doubtSince =
+		l.cfg.Identity().RestoredDisk, l.committed, ctx.Now()
 	switch {
 	case !l.alone():
 		return nil

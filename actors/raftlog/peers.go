@@ -24,7 +24,9 @@ type peers struct {
 }
 
 func newPeers() peers {
-	return peers{nodes: make(map[uint64]model.NodeID), heard: make(map[uint64]time.Time), sent: make(map[uint64]time.Time)}
+	return peers{
+		nodes: make(map[uint64]model.NodeID), heard: make(map[uint64]time.Time), sent: make(map[uint64]time.Time),
+	}
 }
 
 // onLogMembers stores which node has which Raft id, as the catalog's rows say.
@@ -93,7 +95,10 @@ func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
 	case l.node == nil || m.To != l.cfg.RaftID || id.ClusterID == "" || m.ClusterId != string(id.ClusterID):
 		return // meant for a node that had this address before, or from another cluster
 	case m.Generation < id.Generation:
-		ctx.Reply(&messages.Superseded{ClusterId: string(id.ClusterID), Generation: id.Generation, Fork: id.Fork, Node: string(ctx.Runtime().Node())})
+		ctx.Reply(&messages.Superseded{
+			ClusterId: string(id.ClusterID), Generation: id.Generation, Fork: id.Fork,
+			Node: string(ctx.Runtime().Node()),
+		})
 		return
 	case m.Generation > id.Generation:
 		l.onSuperseded(ctx, m.ClusterId, m.Generation, m.Node)
@@ -133,7 +138,8 @@ func (l *Log) deniesVote(ctx *runtime.Context, node string, m *raftpb.Message) b
 	if t := m.GetType(); t != raftpb.MessageType_MsgVote && t != raftpb.MessageType_MsgPreVote {
 		return false
 	}
-	if end := (logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}); !end.Before(l.history.floor) && !l.abstains(ctx.Now()) {
+	if end := (logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}); !end.Before(l.history.floor) &&
+		!l.abstains(ctx.Now()) {
 		return false
 	}
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), l.cfg.Path), l.newFrame(ctx, m.GetFrom()))
@@ -184,7 +190,10 @@ func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint
 	}
 	update := l.cfg.UpdateNode
 	ctx.Offload(func() any {
-		return &supersededNoted{generation: generation, node: node, err: update(func(n *datadir.NodeFile) { n.SupersededBy = max(n.SupersededBy, generation) })}
+		return &supersededNoted{
+			generation: generation, node: node,
+			err: update(func(n *datadir.NodeFile) { n.SupersededBy = max(n.SupersededBy, generation) }),
+		}
 	})
 }
 
@@ -198,5 +207,6 @@ type supersededNoted struct {
 func (l *Log) onSupersededNoted(ctx *runtime.Context, m *supersededNoted) {
 	ctx.Runtime().Halt(model.Errorf(model.CodeStaleEpoch, "join log",
 		"%s is at generation %d of this cluster: it was taken over while this node was away (noting it: %v). "+
-			"Start this node again with --join to set its data aside in quarantine/ and join anew", m.node, m.generation, m.err))
+			"Start this node again with --join to set its data aside in quarantine/ and join anew", m.node,
+		m.generation, m.err))
 }

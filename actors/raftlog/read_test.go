@@ -45,7 +45,8 @@ func TestLog_AReadAfterARestartSeesAllThatWasAppliedBefore(t *testing.T) {
 		for _, x := range m.heard {
 			if read, ok := x.(*messages.ReadIndexReply); ok && read.Error == nil {
 				answered++
-				require.GreaterOrEqual(t, read.Index, before, "seed %d: a lone voter that was restarted does not know yet what is committed", seed)
+				require.GreaterOrEqual(t, read.Index, before,
+					"seed %d: a lone voter that was restarted does not know yet what is committed", seed)
 			}
 		}
 		assert.Positive(t, answered, "no read came while it waited")

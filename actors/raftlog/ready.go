@@ -37,17 +37,18 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 		if rd.HardState != nil {
 			l.state = rd.HardState // durable with the next append, at the latest
 		}
-		// Committed entries that are already on disk need not wait for the next fsync, up to the first change of voters.
+		// Committed entries that are already on disk need not wait for the next fsync, up to the first change of
+		// voters.
 		early, changes := untilChange(l.durableCommitted(rd.CommittedEntries))
 		l.deliverReady(ctx, early)
 		if l.leading {
-			// A leader's messages promise nothing about its own disk: Raft counts the leader's copy of an entry only after
-			// Advance. So the followers write while the leader writes.
+			// A leader's messages promise nothing about its own disk: Raft counts the leader's copy of an entry only
+			// after Advance. So the followers write while the leader writes.
 			l.sendReady(ctx)
 		}
 		if len(rd.Entries) == 0 && (rd.HardState == nil || !rd.MustSync) && raft.IsEmptySnap(rd.Snapshot) && !changes {
-			// A commit index alone is not persisted, because Raft finds it again. It is if it changes the voters: a node that
-			// has acted under the new voters and forgets them could elect itself under the old ones.
+			// A commit index alone is not persisted, because Raft finds it again. It is if it changes the voters: a
+			// node that has acted under the new voters and forgets them could elect itself under the old ones.
 			l.advance(ctx)
 			continue
 		}
@@ -140,7 +141,8 @@ func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 	l.diskBusy, l.readNext = false, true
 	if m.err != nil {
 		if model.CodeOf(m.err) != model.CodeClusterFull {
-			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "write log", "the log could not be made durable, so this node stops: %w", m.err))
+			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "write log",
+				"the log could not be made durable, so this node stops: %w", m.err))
 			return
 		}
 		// Nothing of the batch is on disk. It is tried again until there is room.
@@ -217,7 +219,9 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 		}
 		if direct && index == l.delivered+1 {
 			l.delivered = index
-			out.Entries = append(out.Entries, &messages.LogEntry{Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType())})
+			out.Entries = append(out.Entries, &messages.LogEntry{
+				Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType()),
+			})
 		}
 	}
 	if len(out.Entries) > 0 {
@@ -242,7 +246,8 @@ func (l *Log) changeVoters(ctx *runtime.Context, e *raftpb.Entry) {
 		l.node.ApplyConfChange(change)
 	}
 	l.storage.confIndex = e.GetIndex()
-	ctx.Log().Info("the voters changed", "voters", l.conf.Voters, "outgoing", l.conf.VotersOutgoing, "learners", l.conf.Learners)
+	ctx.Log().Info("the voters changed", "voters", l.conf.Voters, "outgoing", l.conf.VotersOutgoing,
+		"learners", l.conf.Learners)
 }
 
 // entriesRead has entries that were read from disk for the catalog.
@@ -255,7 +260,8 @@ type entriesRead struct {
 // deliverFromDisk sends a catalog that is behind, for example after a restart, the entries from the write-ahead log, in
 // bounded pieces.
 func (l *Log) deliverFromDisk(ctx *runtime.Context) {
-	if !l.attached || l.diskBusy || l.node == nil || l.delivered >= l.committed || l.delivered >= l.applied+deliverWindow || l.install != nil {
+	if !l.attached || l.diskBusy || l.node == nil || l.delivered >= l.committed ||
+		l.delivered >= l.applied+deliverWindow || l.install != nil {
 		return
 	}
 	w, from, to := l.wal, l.delivered+1, l.committed+1
@@ -277,7 +283,9 @@ func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
 		for i := range m.entries {
 			e := &m.entries[i]
 			l.delivered = e.Index
-			out.Entries = append(out.Entries, &messages.LogEntry{Index: e.Index, Term: e.Term, Data: e.Data, Kind: uint32(e.Kind)})
+			out.Entries = append(out.Entries, &messages.LogEntry{
+				Index: e.Index, Term: e.Term, Data: e.Data, Kind: uint32(e.Kind),
+			})
 		}
 		ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), out)
 	}

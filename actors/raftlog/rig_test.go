@@ -266,7 +266,8 @@ func (m *member) apply(ctx *runtime.Context, x *messages.ApplyEntries) {
 func (m *member) changeIsDurable(fs vfs.FS, index uint64) {
 	_, rec, err := wal.Open(fs, wal.Options{ReadOnly: true})
 	require.NoError(m.rig.t, err)
-	assert.GreaterOrEqual(m.rig.t, rec.State.Commit, index, "%s acts under new voters whose commit it could forget", m.name)
+	assert.GreaterOrEqual(m.rig.t, rec.State.Commit, index,
+		"%s acts under new voters whose commit it could forget", m.name)
 }
 
 func (m *member) install(ctx *runtime.Context, x *messages.InstallSnapshot) {
@@ -300,7 +301,9 @@ func (m *member) ask(msg proto.Message) {
 // propose has the next command logged and returns its number.
 func (m *member) propose() uint64 {
 	m.rig.proposed++
-	m.ask(&messages.Propose{Header: &messages.Header{Request: m.rig.proposed}, Commands: []*messages.Command{{Proposal: m.rig.proposed}}})
+	m.ask(&messages.Propose{
+		Header: &messages.Header{Request: m.rig.proposed}, Commands: []*messages.Command{{Proposal: m.rig.proposed}},
+	})
 	return m.rig.proposed
 }
 

@@ -150,7 +150,8 @@ func (l *Log) checkContact(ctx *runtime.Context) {
 // repeats what was withheld when the contact is back.
 func (l *Log) withheld(ctx *runtime.Context, m *raftpb.Message) bool {
 	t := m.GetType()
-	if (t == raftpb.MessageType_MsgVote || t == raftpb.MessageType_MsgPreVote) && (l.lacksCommitted() || l.abstains(ctx.Now())) {
+	if (t == raftpb.MessageType_MsgVote || t == raftpb.MessageType_MsgPreVote) &&
+		(l.lacksCommitted() || l.abstains(ctx.Now())) {
 		return true // Raft campaigns by itself after a while, but this node must not be elected
 	}
 	return l.leading && l.silence.cutOff && (t == raftpb.MessageType_MsgHeartbeat || t == raftpb.MessageType_MsgApp)

@@ -54,7 +54,8 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 		err = proto.Unmarshal(m.ConfState, conf)
 	}
 	if err != nil {
-		ctx.Log().Error("the catalog could not take a snapshot; the log stays as it is, and another one will be taken", "error", err)
+		ctx.Log().Error("the catalog could not take a snapshot; the log stays as it is, and another one will be taken",
+			"error", err)
 		return
 	}
 	l.snapshotRows = m.Rows
@@ -162,7 +163,8 @@ const snapshotPatience = 5 * time.Second
 // watchSnapshots gives up snapshots that take too long, in both directions.
 func (l *Log) watchSnapshots(ctx *runtime.Context) {
 	if in := l.install; in != nil && ctx.Now().Sub(in.since) > installPatience {
-		l.installFailed(ctx, model.Errorf(model.CodeDeadlineExceeded, "install snapshot", "it took more than %v", installPatience))
+		l.installFailed(ctx,
+			model.Errorf(model.CodeDeadlineExceeded, "install snapshot", "it took more than %v", installPatience))
 	}
 	if len(l.peers.sent) == 0 {
 		return

@@ -21,7 +21,8 @@ func TestLog_IsTruncatedOnlyBelowTheSnapshotBeforeTheNewest(t *testing.T) {
 		first := m.wal.First()
 		truncated = truncated || first > snapshot.FirstIndex+1
 		if k := len(m.snapshots); k >= 2 {
-			require.LessOrEqual(t, first, m.snapshots[k-2].applied+1, "should snapshot %d rot, nothing tells what came before it", m.snapshots[k-1].applied)
+			require.LessOrEqual(t, first, m.snapshots[k-2].applied+1,
+				"should snapshot %d rot, nothing tells what came before it", m.snapshots[k-1].applied)
 		}
 	}
 	require.Greater(t, len(m.snapshots), 4)

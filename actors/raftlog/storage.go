@@ -11,8 +11,8 @@ type storage struct {
 	*raft.MemoryStorage
 	newest *raftpb.SnapshotMetadata // nil: none
 	wanted bool                     // a follower needs a newer snapshot
-	// confIndex is the index of the newest change of the voters. Snapshots for followers must not be older: Raft installs
-	// none that does not list the follower as a member.
+	// confIndex is the index of the newest change of the voters. Snapshots for followers must not be older: Raft
+	// installs none that does not list the follower as a member.
 	confIndex uint64
 }
 

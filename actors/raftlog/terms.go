@@ -45,7 +45,8 @@ func (l *Log) onMasterTerm(ctx *runtime.Context, m *messages.MasterTerm) {
 	if l.node == nil || !l.leading || m.Term <= l.term || m.Term > logconf.MaxTerm {
 		return
 	}
-	ctx.Log().Warn("other nodes know a master of a later term and refuse this one, so a new one is being elected. Were the disks of all voters restored from an older state?",
+	ctx.Log().Warn("other nodes know a master of a later term and refuse this one, so a new one is being elected. "+
+		"Were the disks of all voters restored from an older state?",
 		"term", l.term, "known", m.Term)
 	l.seeTerm(l.cfg.RaftID, m.Term)
 	l.advanceAll(ctx)

@@ -19,7 +19,9 @@ func (m *member) change(voters, learners []uint64) *messages.Error {
 	m.rig.t.Helper()
 	m.rig.proposed++
 	request := m.rig.proposed
-	m.ask(&messages.ChangeVoters{Header: &messages.Header{Request: request}, Voters: voters, Learners: learners, Cause: "test"})
+	m.ask(&messages.ChangeVoters{
+		Header: &messages.Header{Request: request}, Voters: voters, Learners: learners, Cause: "test",
+	})
 	var reply *messages.ChangeVotersReply
 	m.rig.until("no answer to a change of the voters", func() bool {
 		last, ok := answerLeader[*messages.ChangeVotersReply](m)
@@ -55,7 +57,9 @@ func TestLog_VotersAreReplacedOneForOneAndTheCommitOfThatIsDurableFirst(t *testi
 		m := r.leader()
 		m.propose()
 		require.Nil(t, m.change([]uint64{1, 2, 3}, []uint64{4}))
-		r.until("the newcomer does not learn", func() bool { return r.settled([]uint64{1, 2, 3, 4}, []uint64{1, 2, 3}, []uint64{4}) })
+		r.until("the newcomer does not learn", func() bool {
+			return r.settled([]uint64{1, 2, 3, 4}, []uint64{1, 2, 3}, []uint64{4})
+		})
 		leaves := 1 + m.id%3
 		stay := slices.DeleteFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return id == leaves })
 		r.until("the newcomer is not near enough to vote", func() bool { return m.change(stay, nil) == nil })
@@ -99,7 +103,9 @@ func TestLog_OneChangeOfTheVotersAtATime(t *testing.T) {
 	refused := m.change([]uint64{1, 2, 3}, nil)
 	assert.Nil(t, refused, "as far as is known nobody learns: nothing to do")
 	assert.Equal(t, "conflict", m.change([]uint64{1, 2, 3}, []uint64{5}).GetCode())
-	r.until("the first change is not made", func() bool { return r.settled([]uint64{1, 2, 3}, []uint64{1, 2, 3}, []uint64{4}) })
+	r.until("the first change is not made", func() bool {
+		return r.settled([]uint64{1, 2, 3}, []uint64{1, 2, 3}, []uint64{4})
+	})
 }
 
 func TestLog_WhoForgotNothingOfAChangeCannotElectItselfUnderTheOldSet(t *testing.T) {
@@ -126,7 +132,8 @@ func (m *member) say(from uint64, change func(*messages.RaftMessages)) {
 	data, err := proto.Marshal(&raftpb.Message{Type: &kind, From: &from, To: &m.id, Term: &term})
 	require.NoError(m.rig.t, err)
 	msg := &messages.RaftMessages{
-		ClusterId: "c", Generation: m.file.Generation, From: from, To: m.id, Node: m.rig.members[from-1].name, Messages: [][]byte{data},
+		ClusterId: "c", Generation: m.file.Generation, From: from, To: m.id, Node: m.rig.members[from-1].name,
+		Messages: [][]byte{data},
 	}
 	change(msg)
 	m.ask(msg)
@@ -149,16 +156,22 @@ func TestLog_MessagesOfOthersThanItsGroupChangeNothing(t *testing.T) {
 	}
 	before := m.term()
 	for name, change := range map[string]func(*messages.RaftMessages){
-		"another cluster":                 func(x *messages.RaftMessages) { x.ClusterId = "d" },
-		"another member's":                func(x *messages.RaftMessages) { x.To = 77 },
-		"a generation that was left":      func(x *messages.RaftMessages) { x.Generation = 1 },
-		"it speaks in the name of others": func(x *messages.RaftMessages) { x.From = 1 + m.id%3; x.Messages[0] = []byte("no message") },
+		"another cluster":            func(x *messages.RaftMessages) { x.ClusterId = "d" },
+		"another member's":           func(x *messages.RaftMessages) { x.To = 77 },
+		"a generation that was left": func(x *messages.RaftMessages) { x.Generation = 1 },
+		"it speaks in the name of others": func(x *messages.RaftMessages) {
+			x.From = 1 + m.id%3
+			x.Messages[0] = []byte("no message")
+		},
 	} {
 		m.say(1+m.id%3, change)
 		assert.Equal(t, before, m.term(), name)
 	}
 	m.say(1+m.id%3, func(x *messages.RaftMessages) { x.Generation = 1 })
-	r.until("the sender is not told that it was left behind", func() bool { _, ok := answerLeader[*messages.Superseded](m); return ok })
+	r.until("the sender is not told that it was left behind", func() bool {
+		_, ok := answerLeader[*messages.Superseded](m)
+		return ok
+	})
 	told, _ := answerLeader[*messages.Superseded](m)
 	assert.EqualValues(t, 2, told.Generation)
 

@@ -67,7 +67,8 @@ func TestLog_ACatalogThatRestartsWhileItCatchesUpMissesNothing(t *testing.T) {
 		}
 		m.reload()
 		last := m.propose()
-		require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second), "seed %d: it is not fed any more", seed)
+		require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second),
+			"seed %d: it is not fed any more", seed)
 	}
 }
 
@@ -87,13 +88,16 @@ func TestLog_ACatalogThatIsAheadOfWhatTheLogHasReadForItIsFed(t *testing.T) {
 			}
 		}
 		last := m.propose()
-		require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second), "seed %d: it is not fed any more", seed)
+		require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second),
+			"seed %d: it is not fed any more", seed)
 	}
 }
 
 // It is fed in pieces. One that was read for its earlier life is not for it.
 func TestLog_ACatalogThatRestartsAgainAndAgainIsFedFromItsBeginning(t *testing.T) {
-	large := &messages.Command_DeleteFile{DeleteFile: &messages.DeleteFile{Path: strings.Repeat("x", model.MaxCommandBytes-100)}}
+	large := &messages.Command_DeleteFile{
+		DeleteFile: &messages.DeleteFile{Path: strings.Repeat("x", model.MaxCommandBytes-100)},
+	}
 	for seed := range uint64(4) {
 		r := newRig(t, seed, 1, 1)
 		m := r.leader()
@@ -107,7 +111,8 @@ func TestLog_ACatalogThatRestartsAgainAndAgainIsFedFromItsBeginning(t *testing.T
 				r.world.Run(time.Duration(r.world.Rand().IntN(1000)) * time.Microsecond)
 			}
 			last := m.propose()
-			require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second), "seed %d: it is not fed any more", seed)
+			require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second),
+				"seed %d: it is not fed any more", seed)
 		}
 	}
 }

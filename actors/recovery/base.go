@@ -70,7 +70,8 @@ func (s *sources) fromCheckpoint(c archive.Base, report *Report) (*base, error) 
 		return nil, err
 	}
 	if b.from != c.Index || b.generation != c.Generation {
-		return nil, model.Errorf(model.CodeCorrupt, op, "it is of index %d and generation %d, not %d and %d", b.from, b.generation, c.Index, c.Generation)
+		return nil, model.Errorf(model.CodeCorrupt, op,
+			"it is of index %d and generation %d, not %d and %d", b.from, b.generation, c.Index, c.Generation)
 	}
 	return b, s.replay(b, c.Segments, report)
 }
@@ -112,7 +113,8 @@ func loadFrom(op, name string, read func(add func([]kv.Pair) error) (snapshot.Me
 		return nil, err
 	}
 	if len(meta.StateHash) > 0 && !bytes.Equal(meta.StateHash, b.cat.StateHash()) {
-		return nil, model.Errorf(model.CodeCorrupt, op, "%s has the state hash %x, and its rows %x", name, meta.StateHash, b.cat.StateHash())
+		return nil, model.Errorf(model.CodeCorrupt, op,
+			"%s has the state hash %x, and its rows %x", name, meta.StateHash, b.cat.StateHash())
 	}
 	if b.cat.Applied() < meta.Index {
 		if err := b.cat.Advance(meta.Index); err != nil {
@@ -131,7 +133,8 @@ func (s *sources) replay(b *base, segments []archive.Item, report *Report) error
 	for _, item := range segments {
 		segment, err := s.segment(item, b.cat.Cluster().GetClusterId())
 		if err != nil {
-			report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(), item.From, item.To, text(err))
+			report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
+				item.From, item.To, text(err))
 			return nil
 		}
 		for _, e := range segment.Entries {
@@ -163,7 +166,8 @@ func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalS
 	if err := proto.Unmarshal(raw, segment); err != nil {
 		return nil, err
 	}
-	if segment.ClusterId != cluster || segment.Generation != item.Generation || segment.From != item.From || segment.To != item.To {
+	if segment.ClusterId != cluster || segment.Generation != item.Generation || segment.From != item.From ||
+		segment.To != item.To {
 		return nil, model.Errorf(model.CodeCorrupt, op, "it is not what its name says")
 	}
 	return segment, nil

@@ -31,7 +31,9 @@ func Export(opt Options, w io.Writer) (count int, err error) {
 		if err != nil {
 			continue // another machine may have an intact copy
 		}
-		head := &tar.Header{Name: strings.TrimPrefix(item.Path(), "/"), Mode: 0o600, Size: int64(len(body)), Format: tar.FormatPAX}
+		head := &tar.Header{
+			Name: strings.TrimPrefix(item.Path(), "/"), Mode: 0o600, Size: int64(len(body)), Format: tar.FormatPAX,
+		}
 		if err := out.WriteHeader(head); err != nil {
 			return count, carryError(err)
 		}
@@ -52,7 +54,9 @@ func carryError(err error) error {
 
 // sorted returns the parts of the archive in the order of their paths.
 func (s *sources) sorted() []archive.Item {
-	return slices.SortedFunc(maps.Keys(s.items), func(a, b archive.Item) int { return strings.Compare(a.Path(), b.Path()) })
+	return slices.SortedFunc(maps.Keys(s.items), func(a, b archive.Item) int {
+		return strings.Compare(a.Path(), b.Path())
+	})
 }
 
 // addExport adds the parts in a file that Export has written. Each part has a checksum of its own.
@@ -78,7 +82,9 @@ func (s *sources) addExport(from Dir) error {
 				from.Name, err)
 		}
 		if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {
-			s.items[item] = append(s.items[item], place{file: f, at: volume.Placed{Offset: at.offset, BodyBytes: uint64(head.Size)}})
+			s.items[item] = append(s.items[item], place{
+				file: f, at: volume.Placed{Offset: at.offset, BodyBytes: uint64(head.Size)},
+			})
 		}
 	}
 }

@@ -32,7 +32,9 @@ const margin = 8
 
 // Notice returns what happened, for operators. Normally they have nothing to do.
 func (g *GivenUp) Notice() string {
-	s := fmt.Sprintf("its log had lost entries or votes (%s), so it follows the log under a new Raft id; its volumes stay in use", g.Reason)
+	s := fmt.Sprintf(
+		"its log had lost entries or votes (%s), so it follows the log under a new Raft id; its volumes stay in use",
+		g.Reason)
 	if g.Aside != "" {
 		s += ". The old log is in " + g.Aside + " of its data directory, and may be deleted"
 	}
@@ -50,7 +52,8 @@ func GiveUpLog(dir *datadir.Dir, random io.Reader) (*GivenUp, error) {
 			return nil, err
 		}
 	}
-	reason := fmt.Sprintf("The log of %s was given up: %s.\nWhat is here are the log and the snapshots as they were. The node goes on under another Raft id, with\nits volumes. Nothing here is used or deleted.",
+	reason := fmt.Sprintf("The log of %s was given up: %s.\nWhat is here are the log and the snapshots as they were. "+
+		"The node goes on under another Raft id, with\nits volumes. Nothing here is used or deleted.",
 		id.NodeID, id.GaveUpLog)
 	var err error
 	if out.Aside, err = dir.SetLogAside(fmt.Sprintf("given-up-%016x", id.RaftID), reason); err != nil {
@@ -91,7 +94,8 @@ func setAsideVolumes(volumes *volume.Store, made []uint64) error {
 		if _, err := volumes.Fence(state.ID); err != nil && state.Damage == "" {
 			return err
 		}
-		if err := volumes.SetAside(state.ID, state.ReplicaGen, "it was made in a part of the log that the cluster does not follow any more"); err != nil {
+		if err := volumes.SetAside(state.ID, state.ReplicaGen,
+			"it was made in a part of the log that the cluster does not follow any more"); err != nil {
 			return err
 		}
 	}
@@ -169,7 +173,8 @@ func (k *keeper) tenants(from uint64) (err error) {
 	tenants, _ := k.cat.Tenants("", math.MaxInt32, false)
 	for _, t := range tenants {
 		if err := k.tenant(t.Name, from); err != nil {
-			return model.Errorf(model.CodeOf(err), "keep forgotten files", "the files of %s that only this log knows cannot be kept in %s: %w", t.Name, k.dir, err)
+			return model.Errorf(model.CodeOf(err), "keep forgotten files",
+				"the files of %s that only this log knows cannot be kept in %s: %w", t.Name, k.dir, err)
 		}
 	}
 	return nil
@@ -222,7 +227,8 @@ func (k *keeper) extents(row *messages.FileRow) []*messages.Extent {
 // readable reports whether this node has all content of a file, intact.
 func (k *keeper) readable(row *messages.FileRow) bool {
 	return !slices.ContainsFunc(k.extents(row), func(e *messages.Extent) bool {
-		_, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
+		_, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
+			e.BodyBytes, nil)
 		return err != nil
 	})
 }
@@ -235,14 +241,17 @@ func (k *keeper) file(out *tar.Writer, f *messages.ListedFile) error {
 		return err
 	}
 	head := &tar.Header{
-		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.Path, "/"), Mode: 0o644, Size: int64(f.Row.SizeBytes), Format: tar.FormatPAX,
-		ModTime: time.UnixMilli(f.Row.ModifiedUnixMs), PAXRecords: map[string]string{paxRow: base64.StdEncoding.EncodeToString(encoded)},
+		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.Path, "/"), Mode: 0o644, Size: int64(f.Row.SizeBytes),
+		Format:     tar.FormatPAX,
+		ModTime:    time.UnixMilli(f.Row.ModifiedUnixMs),
+		PAXRecords: map[string]string{paxRow: base64.StdEncoding.EncodeToString(encoded)},
 	}
 	if err := out.WriteHeader(head); err != nil {
 		return err
 	}
 	for _, e := range k.extents(f.Row) {
-		body, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
+		body, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
+			e.BodyBytes, nil)
 		if err != nil {
 			return err
 		}

@@ -22,7 +22,9 @@ const chunkBytes = 1 << 20
 func (s *sources) install(opt Options, b *base, report *Report) error {
 	for i := len(s.dirs) - 1; i >= 0; i-- {
 		d := s.dirs[i]
-		aside, err := d.setLogAside(report.Generation, fmt.Sprintf("The catalog of cluster %s was recovered at generation %d.", d.node.ClusterID, report.Generation))
+		aside, err := d.setLogAside(report.Generation,
+			fmt.Sprintf("The catalog of cluster %s was recovered at generation %d.", d.node.ClusterID,
+				report.Generation))
 		if err != nil {
 			return err
 		}
@@ -58,8 +60,8 @@ func becomeWorker(dir *datadir.Dir, generation uint64, random io.Reader) error {
 		n.Fork, n.TakenOverAt, n.Superseded = "", 0, nil
 		n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom = "", "", 0
 		n.Generation = max(n.Generation, generation)
-		// With a new Raft id the node has no forgotten votes, and its volumes are compared with those of others. So it may
-		// start again, even if it was refused as an old copy.
+		// With a new Raft id the node has no forgotten votes, and its volumes are compared with those of others. So it
+		// may start again, even if it was refused as an old copy.
 		n.Incarnation, n.StaleAt = max(n.Incarnation, n.StaleAt), 0
 	})
 }
@@ -101,7 +103,8 @@ func writeSnapshot(fs vfs.FS, b *base, raftID, term uint64) error {
 		return err
 	}
 	meta := snapshot.Meta{
-		Index: b.cat.Applied(), Term: term, Conf: conf, StateHash: b.cat.StateHash(), ClusterVersion: b.cat.Cluster().GetClusterVersion(),
+		Index: b.cat.Applied(), Term: term, Conf: conf, StateHash: b.cat.StateHash(),
+		ClusterVersion: b.cat.Cluster().GetClusterVersion(),
 	}
 	if err := b.cat.Err(); err != nil {
 		return err

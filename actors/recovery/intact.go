@@ -39,13 +39,16 @@ func (s *sources) refuseIntact(worker bool) error {
 	switch {
 	case worker && len(left) > 0:
 		return model.Errorf(model.CodeConflict, op,
-			"the log of %s can be read to its end, and this node has not heard of a cluster without it: start it as it is. If the cluster was recovered or restored elsewhere, "+
-				"or the log is incomplete (it is an older copy, or the node says so at startup), --discard-log sets it aside", left[0].name)
+			"the log of %s can be read to its end, and this node has not heard of a cluster without it: "+
+				"start it as it is. If the cluster was recovered or restored elsewhere, "+
+				"or the log is incomplete (it is an older copy, or the node says so at startup), "+
+				"--discard-log sets it aside", left[0].name)
 	case worker || len(logs) == 0:
 		return nil
 	case len(left) == 0:
 		return model.Errorf(model.CodeConflict, op,
-			"the log of %s is intact, and generation %d of its cluster already exists: `tiercel recover --worker` keeps the volumes and lets this node join it; "+
+			"the log of %s is intact, and generation %d of its cluster already exists: "+
+				"`tiercel recover --worker` keeps the volumes and lets this node join it; "+
 				"--discard-log recovers anyway, as a higher generation", logs[0].name, logs[0].node.SupersededBy)
 	}
 	return refuseRecovery(left)
@@ -60,20 +63,25 @@ func refuseRecovery(logs []intact) error {
 	s := logconf.Stand(ends)
 	if s.Majority {
 		return model.Errorf(model.CodeConflict, op,
-			"there is nothing to recover: %s intact, and with that %d of %d voters, enough for a majority. Start these nodes as before: "+
+			"there is nothing to recover: %s intact, and with that %d of %d voters, enough for a majority. "+
+				"Start these nodes as before: "+
 				"the cluster continues with all its data. --discard-log recovers anyway, but only from the journal",
 			logsOf(logs), s.Voting, s.Voters)
 	}
 	best := logs[s.Furthest]
 	if !logconf.Member(best.end.Conf, best.node.RaftID) {
 		return model.Errorf(model.CodeConflict, op,
-			"the log of %s is intact, but its node no longer follows the log of its cluster. Name the directories of more nodes: one of them may know more; "+
+			"the log of %s is intact, but its node no longer follows the log of its cluster. "+
+				"Name the directories of more nodes: one of them may know more; "+
 				"--discard-log sets this log aside and recovers", best.name)
 	}
 	return model.Errorf(model.CodeConflict, op,
-		"%s intact, and with that %d of %d voters: too few for a majority. If other voters have their logs, start them together, and the cluster goes on with all that it had. "+
-			"If not, there are two ways. `tiercel takeover --data-dir %s` knows every change that the log there holds, which goes furthest of these, "+
-			"but gives up the other voters with what only their volumes hold. --discard-log recovers: with the volumes of all directories that are named, "+
+		"%s intact, and with that %d of %d voters: too few for a majority. If other voters have their logs, "+
+			"start them together, and the cluster goes on with all that it had. "+
+			"If not, there are two ways. `tiercel takeover --data-dir %s` knows every change that the log there "+
+			"holds, which goes furthest of these, "+
+			"but gives up the other voters with what only their volumes hold. --discard-log recovers: "+
+			"with the volumes of all directories that are named, "+
 			"and of the changes with those that were journaled",
 		logsOf(logs), s.Voting, s.Voters, best.name)
 }

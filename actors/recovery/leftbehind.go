@@ -57,9 +57,10 @@ func newestSnapshot(op string, fs vfs.FS) (*base, error) {
 	err = model.Errorf(model.CodeCorrupt, op, "there is no snapshot")
 	var b *base
 	for _, index := range slices.Backward(indexes) {
-		b, err = loadFrom(op, fmt.Sprintf("snapshot %d", index), func(add func([]kv.Pair) error) (snapshot.Meta, error) {
-			return snapshot.Load(fs, index, add)
-		})
+		b, err = loadFrom(op, fmt.Sprintf("snapshot %d", index),
+			func(add func([]kv.Pair) error) (snapshot.Meta, error) {
+				return snapshot.Load(fs, index, add)
+			})
 		if err == nil {
 			return b, nil
 		}
@@ -72,7 +73,8 @@ func newestSnapshot(op string, fs vfs.FS) (*base, error) {
 func (b *base) applyLog(fs vfs.FS, upTo uint64, before func(*messages.Command)) error {
 	err := eachEntry(fs, b.cat.Applied()+1, upTo, func(e *wal.Entry) error {
 		if next := b.cat.Applied() + 1; e.Index != next {
-			return model.Errorf(model.CodeCorrupt, b.op, "log/ begins with entry %d, and the snapshot ends before %d", e.Index, next)
+			return model.Errorf(model.CodeCorrupt, b.op,
+				"log/ begins with entry %d, and the snapshot ends before %d", e.Index, next)
 		}
 		if before != nil {
 			before(commandOf(e))
@@ -123,7 +125,8 @@ func leftBehind(cat *catalog.Catalog, raftID uint64, here func(*messages.VolumeR
 	held, short := make(map[uint64]uint64), make(map[uint64]bool)
 	for _, row := range cat.Volumes() {
 		elsewhere := func(m *messages.VolumeMember) bool { return m.Node != self && !lost[m.Node] }
-		if row.State == messages.VolumeState_RETIRING || row.LiveBytes <= 0 || len(row.Members) == 0 || slices.ContainsFunc(row.Members, elsewhere) {
+		if row.State == messages.VolumeState_RETIRING || row.LiveBytes <= 0 || len(row.Members) == 0 ||
+			slices.ContainsFunc(row.Members, elsewhere) {
 			continue
 		}
 		if slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == self }) {

@@ -56,7 +56,8 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 	defer w.Close() // nothing was appended
 	if rec.First > snapshot+1 {
 		return nil, model.Errorf(model.CodeCorrupt, op,
-			"log/ begins with entry %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp, rec.First, snapshot)
+			"log/ begins with entry %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
+			rec.First, snapshot)
 	}
 	end.Last, end.Committed = max(rec.Last, snapshot), max(rec.State.Commit, snapshot)
 	for at := snapshot + 1; at <= rec.Last; {
@@ -89,12 +90,14 @@ func newestConf(op string, fs vfs.FS) (*LogEnd, uint64, error) {
 		}
 		end := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}
 		if err := proto.Unmarshal(meta.Conf, end.Conf); err != nil {
-			return nil, 0, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", index, err)
+			return nil, 0, model.Errorf(model.CodeCorrupt, op,
+				"the voters in snapshot %d cannot be read: %w", index, err)
 		}
 		return end, meta.Index, nil
 	}
 	return nil, 0, model.Errorf(model.CodeConflict, op,
-		"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in `tiercel workers`) or on a voter. "+
+		"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
+			"`tiercel workers`) or on a voter. "+
 			"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
 }
 

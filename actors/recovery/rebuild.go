@@ -35,9 +35,10 @@ func (r *rebuilding) apply(cmd *messages.Command) (*messages.CommandResult, erro
 
 func (r *rebuilding) rebuild(fork string, founder model.NodeID) error {
 	cat := r.base.cat
-	res, err := r.apply(&messages.Command{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
-		Generation: r.report.Generation, Fork: fork, Cause: "recovered by an operator", Founder: string(founder),
-	}}})
+	res, err := r.apply(
+		&messages.Command{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
+			Generation: r.report.Generation, Fork: fork, Cause: "recovered by an operator", Founder: string(founder),
+		}}})
 	if err == nil {
 		err = r.refusedBy(res)
 	}
@@ -70,7 +71,8 @@ func (r *rebuilding) count(founder model.NodeID) {
 	}
 	nodes, rows := cat.Workers()
 	for i, node := range nodes {
-		here := node == string(founder) || slices.ContainsFunc(r.dirs, func(d *source) bool { return string(d.id) == node })
+		here := node == string(founder) ||
+			slices.ContainsFunc(r.dirs, func(d *source) bool { return string(d.id) == node })
 		if !here && rows[i].State != messages.WorkerState_LEFT {
 			r.report.Absent = append(r.report.Absent, model.NodeID(node))
 		}
@@ -85,7 +87,9 @@ func (r *rebuilding) removeLimits() error {
 			r.report.note("the tenant %s has no limit", tenant)
 			continue
 		}
-		res, err := r.apply(&messages.Command{Kind: &messages.Command_RemoveQuota{RemoveQuota: &messages.RemoveQuota{Tenant: tenant}}})
+		res, err := r.apply(&messages.Command{
+			Kind: &messages.Command_RemoveQuota{RemoveQuota: &messages.RemoveQuota{Tenant: tenant}},
+		})
 		if err == nil {
 			err = r.refusedBy(res)
 		}
@@ -106,17 +110,21 @@ func (r *rebuilding) volumes() error {
 		}
 		longest := copies[0].state
 		row, there := r.base.cat.Volume(uint64(id))
-		if there && (row.State != messages.VolumeState_OPEN || len(row.Members) != 1 || longest.Generation <= row.Generation) ||
+		if there &&
+			(row.State != messages.VolumeState_OPEN || len(row.Members) != 1 || longest.Generation <= row.Generation) ||
 			!there && !catalog.MayBeData(r.base.cat.Cluster(), uint64(id)) {
 			continue
 		}
 		adopt := &messages.AdoptVolume{
-			Volume: uint64(id), Tier: uint32(longest.Tier), Generation: longest.Generation, GenerationStart: longest.Start, End: longest.End,
+			Volume: uint64(id), Tier: uint32(longest.Tier), Generation: longest.Generation,
+			GenerationStart: longest.Start, End: longest.End,
 			Cause: "found by a recovery",
 		}
 		for _, c := range copies {
 			if c.state.Generation == longest.Generation {
-				adopt.Copies = append(adopt.Copies, &messages.MemberRef{Node: string(c.dir.id), ReplicaGen: c.state.ReplicaGen})
+				adopt.Copies = append(adopt.Copies, &messages.MemberRef{
+					Node: string(c.dir.id), ReplicaGen: c.state.ReplicaGen,
+				})
 			}
 		}
 		res, err := r.apply(&messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: adopt}})
@@ -188,14 +196,17 @@ func (r *rebuilding) keep(id model.VolumeID, copies []held, rec volume.Record, a
 		r.report.Identical++
 		return nil
 	}
-	// The file gets the tier of its volume. TierAsked stays unset, because a tier that is not licensed would be refused.
+	// The file gets the tier of its volume. TierAsked stays unset, because a tier that is not licensed would be
+	// refused.
 	res, err := r.apply(&messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 		File: &messages.FileAttributes{
-			Tenant: rec.Tenant, Path: f.Path, Tier: uint32(copies[0].state.Tier), SizeBytes: at.BodyBytes, Crc32C: crc32.Checksum(body, castagnoli),
-			Meta: archive.LostMeta(rec.Path, rec.Part), Conditions: &messages.Conditions{MustNotExist: true},
+			Tenant: rec.Tenant, Path: f.Path, Tier: uint32(copies[0].state.Tier), SizeBytes: at.BodyBytes,
+			Crc32C: crc32.Checksum(body, castagnoli),
+			Meta:   archive.LostMeta(rec.Path, rec.Part), Conditions: &messages.Conditions{MustNotExist: true},
 		},
 		Extents: []*messages.Extent{{
-			Volume: uint64(id), Generation: copies[0].state.Generation, Offset: at.Offset, RecordBytes: at.RecordBytes, BodyBytes: at.BodyBytes, HeaderCrc32C: at.HeaderCRC,
+			Volume: uint64(id), Generation: copies[0].state.Generation, Offset: at.Offset, RecordBytes: at.RecordBytes,
+			BodyBytes: at.BodyBytes, HeaderCrc32C: at.HeaderCRC,
 		}},
 	}}})
 	return r.kept(f, res, err)
@@ -269,13 +280,16 @@ func (r *rebuilding) readUpload(u catalog.OpenUpload) (crc uint32, path string, 
 			return 0, "", model.Errorf(model.CodeCorrupt, op, "the upload names %d pieces and has %d", u.Extents, at)
 		}
 		for _, e := range extents {
-			placed := volume.Placed{Offset: e.Offset, RecordBytes: e.RecordBytes, BodyBytes: e.BodyBytes, HeaderCRC: e.HeaderCrc32C}
+			placed := volume.Placed{
+				Offset: e.Offset, RecordBytes: e.RecordBytes, BodyBytes: e.BodyBytes, HeaderCRC: e.HeaderCrc32C,
+			}
 			var places []place
 			for _, c := range r.copies(model.VolumeID(e.Volume)) {
 				places = append(places, place{dir: c.dir, volume: model.VolumeID(e.Volume), at: placed})
 			}
 			if len(places) == 0 {
-				return 0, "", model.Errorf(model.CodeUnavailable, op, "a piece of it is in volume %d, which is in none of the directories", e.Volume)
+				return 0, "", model.Errorf(model.CodeUnavailable, op,
+					"a piece of it is in volume %d, which is in none of the directories", e.Volume)
 			}
 			body, err := r.read(places)
 			if err != nil {
@@ -313,7 +327,8 @@ func (r *rebuilding) countAbsent() {
 		found, next = r.base.cat.Named(volumes, next, 4096)
 		for _, n := range found {
 			file := n.Tenant + "\x00" + n.Path
-			if n.Upload != 0 || n.Tenant == model.SystemTenant || file == last || n.Extent.Offset+n.Extent.RecordBytes <= ends[n.Extent.Volume] {
+			if n.Upload != 0 || n.Tenant == model.SystemTenant || file == last ||
+				n.Extent.Offset+n.Extent.RecordBytes <= ends[n.Extent.Volume] {
 				continue
 			}
 			last = file

@@ -29,8 +29,8 @@ type Options struct {
 	// Dirs are the data directories of stopped nodes. The first becomes the only voter
 	// of the new log; the others become workers, which keep their volumes.
 	Dirs []Dir
-	// Backup is a file of `tiercel backup` to use instead of a checkpoint in the volumes. Its Name is the file's name in
-	// its FS, or "" if there is none.
+	// Backup is a file of `tiercel backup` to use instead of a checkpoint in the volumes. Its Name is the file's name
+	// in its FS, or "" if there is none.
 	Backup Dir
 	// Carried has files written by Export, from machines whose directories cannot be named here.
 	Carried []Dir
@@ -64,12 +64,13 @@ type Report struct {
 	Absent      []model.NodeID  `json:"absent_workers,omitempty"` // in the catalog, without a directory here
 	Found       []Found         `json:"lost_and_found"`           // stored under /lost+found
 	NotFound    []Found         `json:"not_kept"`                 // could not be stored there
-	Identical   int64           `json:"identical"`                // records not stored, because the file at their path is the same
-	Elsewhere   int64           `json:"files_elsewhere"`          // files with a part in none of the directories
-	Missing     []string        `json:"missing,omitempty"`
-	Dirs        []DirReport     `json:"dirs"`
-	Notes       []string        `json:"notes,omitempty"` // damage that was skipped
-	Done        bool            `json:"done"`            // false if nothing was changed, or the recovery failed
+	// records not stored, because the file at their path is the same
+	Identical int64       `json:"identical"`
+	Elsewhere int64       `json:"files_elsewhere"` // files with a part in none of the directories
+	Missing   []string    `json:"missing,omitempty"`
+	Dirs      []DirReport `json:"dirs"`
+	Notes     []string    `json:"notes,omitempty"` // damage that was skipped
+	Done      bool        `json:"done"`            // false if nothing was changed, or the recovery failed
 }
 
 // Found is a record that the recovered catalog does not know.
@@ -126,17 +127,22 @@ func Recover(opt Options) (_ *Report, err error) {
 	}
 	report.ClusterID = model.ClusterID(base.cat.Cluster().GetClusterId())
 	if id := s.dirs[0].node.ClusterID; id != "" && id != report.ClusterID {
-		return nil, model.Errorf(model.CodeConflict, op, "%s is of cluster %s, and the catalog of cluster %s", s.dirs[0].name, id, report.ClusterID)
+		return nil, model.Errorf(model.CodeConflict, op,
+			"%s is of cluster %s, and the catalog of cluster %s", s.dirs[0].name, id, report.ClusterID)
 	}
 	report.Generation = max(opt.Generation, s.nextGeneration(base.cat.Cluster().Generation))
 	if opt.Generation != 0 && opt.Generation < report.Generation {
-		return nil, model.Errorf(model.CodeConflict, op, "generation %d has been seen here; the next is %d", opt.Generation, report.Generation)
+		return nil, model.Errorf(model.CodeConflict, op,
+			"generation %d has been seen here; the next is %d", opt.Generation, report.Generation)
 	}
 	fork, err := newFork(op, opt.Random)
 	if err != nil {
 		return nil, err
 	}
-	r := &rebuilding{sources: s, base: base, report: report, now: opt.Now.UnixMilli(), index: base.cat.Applied() + catalog.RecoveryGap}
+	r := &rebuilding{
+		sources: s, base: base, report: report, now: opt.Now.UnixMilli(),
+		index: base.cat.Applied() + catalog.RecoveryGap,
+	}
 	r.unlimited = opt.Unlimited
 	if err := r.rebuild(fork, s.dirs[0].id); err != nil {
 		return nil, err
@@ -221,7 +227,8 @@ func (s *sources) base(opt Options, report *Report) (*base, error) {
 	}
 	if best == nil {
 		return nil, model.Errorf(model.CodeNotFound, op,
-			"there is no complete checkpoint of the catalog in these directories (%d pieces were seen); name the directories of more nodes, or a backup with --catalog", len(items))
+			"there is no complete checkpoint of the catalog in these directories (%d pieces were seen); "+
+				"name the directories of more nodes, or a backup with --catalog", len(items))
 	}
 	report.Checkpoint, report.JournalTo = best.from, best.cat.Applied()
 	report.LastWritten = best.written

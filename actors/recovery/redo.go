@@ -24,7 +24,9 @@ type Cluster interface {
 	ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error)
 	ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error)
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
-	CopyVersion(ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest) (*messages.PutReply, error)
+	CopyVersion(
+		ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest,
+	) (*messages.PutReply, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 }
 
@@ -35,8 +37,8 @@ type Redone struct {
 	Aside    int // files stored under archive.LostFound, because the cluster has changed the path since
 	Removed  int // files deleted or renamed
 	Refilled int // files that the cluster had without their content
-	// Named counts what operators must decide: files that may have been deleted, or could not be stored, and settings. The
-	// file NamedIn lists them.
+	// Named counts what operators must decide: files that may have been deleted, or could not be stored, and settings.
+	// The file NamedIn lists them.
 	Named   int
 	NamedIn string
 }
@@ -46,8 +48,10 @@ func (r *Redone) Notice() string {
 	if *r == (Redone{}) {
 		return ""
 	}
-	s := fmt.Sprintf("the cluster had forgotten changes that this node knew, and they are made again: %d files are back at their path, %d have their newer content, "+
-		"%d have their content again, %d are deleted or renamed; %d are under %s, because the cluster has changed their path since",
+	s := fmt.Sprintf("the cluster had forgotten changes that this node knew, and they are made again: "+
+		"%d files are back at their path, %d have their newer content, "+
+		"%d have their content again, %d are deleted or renamed; %d are under %s, because the cluster has changed "+
+		"their path since",
 		r.Created, r.Replaced, r.Refilled, r.Removed, r.Aside, archive.LostFound)
 	if r.Named > 0 {
 		s += fmt.Sprintf("; %d are left for you to look at, in %s of its data directory", r.Named, r.NamedIn)
@@ -68,7 +72,10 @@ func Redo(ctx context.Context, cluster Cluster, fs vfs.FS) (out []Redone, err er
 		if model.CodeOf(partErr) == model.CodeNotFound {
 			continue // it was done before
 		}
-		r := &redoing{cluster: cluster, fs: fs, dir: dir, part: part, copied: make(map[*messages.LostFile]bool), gone: make(map[uint64]bool)}
+		r := &redoing{
+			cluster: cluster, fs: fs, dir: dir, part: part, copied: make(map[*messages.LostFile]bool),
+			gone: make(map[uint64]bool),
+		}
 		if partErr == nil {
 			partErr = r.redoAll(ctx)
 		}
@@ -118,7 +125,10 @@ func (r *redoing) redoAll(ctx context.Context) error {
 			r.away = append(r.away, node)
 		}
 	}
-	r.gap = archive.Gap{From: r.part.From, Common: catalog.CommonBelow(r.part.Cluster, r.part.Committed, status.Cluster), RemovedAt: status.RemovedAt}
+	r.gap = archive.Gap{
+		From: r.part.From, Common: catalog.CommonBelow(r.part.Cluster, r.part.Committed, status.Cluster),
+		RemovedAt: status.RemovedAt,
+	}
 	for range 2 { // the deletes of the first pass make room for the second
 		if err := r.storeAll(ctx); err != nil {
 			return err
@@ -145,11 +155,12 @@ func (r *redoing) storeAll(ctx context.Context) error {
 	for _, k := range kept {
 		before := len(r.waiting)
 		err := EachKept(r.fs, k.Name, func(f KeptFile) error {
-			return r.store(ctx, &messages.LostFile{Tenant: k.Tenant, Path: f.Path, Row: f.Row}, !k.Unsure, func(req *model.PutRequest) error {
-				req.Body = f.Body
-				_, err := r.cluster.Put(ctx, req)
-				return err
-			})
+			return r.store(ctx, &messages.LostFile{Tenant: k.Tenant, Path: f.Path, Row: f.Row}, !k.Unsure,
+				func(req *model.PutRequest) error {
+					req.Body = f.Body
+					_, err := r.cluster.Put(ctx, req)
+					return err
+				})
 		})
 		if err == nil && len(r.waiting) == before {
 			err = finish(r.fs, k.Name)
@@ -183,8 +194,8 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		return err
 	}
 	req := &model.PutRequest{
-		Tenant: f.Tenant, Path: f.Path, Tier: model.Tier(f.Row.TierAsked), ContentType: f.Row.ContentType, Meta: f.Row.Meta,
-		MustNotExist: true, Size: int64(f.Row.SizeBytes), Checksum: &f.Row.Crc32C,
+		Tenant: f.Tenant, Path: f.Path, Tier: model.Tier(f.Row.TierAsked), ContentType: f.Row.ContentType,
+		Meta: f.Row.Meta, MustNotExist: true, Size: int64(f.Row.SizeBytes), Checksum: &f.Row.Crc32C,
 	}
 	count := &r.done.Created
 	again := r.gap.Store(f.Row, now, sure)
@@ -203,7 +214,8 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
 		count = &r.done.Replaced
 	case archive.Aside:
-		req.Path, req.Meta = archive.LostPath(r.generation, f.Path, r.part.From, f.Row.Version, 0), archive.LostMeta(f.Path, 0)
+		req.Path, req.Meta =
+			archive.LostPath(r.generation, f.Path, r.part.From, f.Row.Version, 0), archive.LostMeta(f.Path, 0)
 		count = &r.done.Aside
 		if there, err := r.now(ctx, f.Tenant, req.Path); err != nil || there != nil {
 			return err // an earlier call has stored it

@@ -61,7 +61,8 @@ func (b *awayBody) next() {
 	}
 	b.err = errNowhere
 	if len(b.from.away) > 0 {
-		b.err = model.Errorf(model.CodeUnavailable, "make changes again", "content may be on %s, which cannot be reached", strings.Join(b.from.away, ", "))
+		b.err = model.Errorf(model.CodeUnavailable, "make changes again",
+			"content may be on %s, which cannot be reached", strings.Join(b.from.away, ", "))
 	}
 	for _, node := range b.from.nodes {
 		piece, err := b.from.cluster.ReadAside(b.ctx, node, b.rest[0])

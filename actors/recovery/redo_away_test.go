@@ -50,7 +50,12 @@ func awayPart(t *testing.T, c *asideCluster, paths ...string) func() ([]Redone, 
 	part, err := readLostPart(fs, keptPrefix+"1-100")
 	require.NoError(t, err)
 	for i, p := range paths {
-		part.Away = append(part.Away, &messages.LostFile{Tenant: "t", Path: p, Row: &messages.FileRow{Version: 120, SizeBytes: 5, Crc32C: 9 + uint32(i), Extents: []*messages.Extent{{Volume: 2, BodyBytes: 5}}}})
+		part.Away = append(part.Away, &messages.LostFile{
+			Tenant: "t", Path: p, Row: &messages.FileRow{
+				Version: 120, SizeBytes: 5, Crc32C: 9 + uint32(i),
+				Extents: []*messages.Extent{{Volume: 2, BodyBytes: 5}},
+			},
+		})
 		part.Paths = append(part.Paths, pathHash("t", p))
 	}
 	slices.Sort(part.Paths)
@@ -77,7 +82,9 @@ func TestRedo_ARenamedFileWhoseContentIsFetchedLosesItsOldName(t *testing.T) {
 }
 
 func TestRedo_WhatLiesAsideAlreadyIsNotFetchedAgain(t *testing.T) {
-	c := &asideCluster{playedCluster: playedCluster{files: map[string]*messages.FileRow{"/a": {Version: 150, SizeBytes: 1}}, room: 2}}
+	c := &asideCluster{playedCluster: playedCluster{
+		files: map[string]*messages.FileRow{"/a": {Version: 150, SizeBytes: 1}}, room: 2,
+	}}
 	redo := awayPart(t, c, "/a", "/b") // /new and /a fit, /b does not
 	for range 5 {
 		_, err := redo()

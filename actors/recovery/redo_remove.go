@@ -35,8 +35,8 @@ func (r *redoing) remove(ctx context.Context) error {
 			away[contentOf(f.Tenant, f.Row)] = f
 		}
 	}
-	// After the first delete it is not certain any more that a free path was always free (Gap.RemovedAt). So the first pass
-	// deletes nothing: if Redo is interrupted later, all files are at their paths already.
+	// After the first delete it is not certain any more that a free path was always free (Gap.RemovedAt). So the first
+	// pass deletes nothing: if Redo is interrupted later, all files are at their paths already.
 	if len(away) > 0 {
 		r.copying = true
 		_, err := r.removeAll(ctx, away)
@@ -71,7 +71,9 @@ func (r *redoing) remove(ctx context.Context) error {
 }
 
 // removeAll checks the files of all tenants, and returns the tenants' limits.
-func (r *redoing) removeAll(ctx context.Context, away map[content]*messages.LostFile) (map[string]*messages.QuotaInfo, error) {
+func (r *redoing) removeAll(
+	ctx context.Context, away map[content]*messages.LostFile,
+) (map[string]*messages.QuotaInfo, error) {
 	limits := make(map[string]*messages.QuotaInfo)
 	for after, more := "", true; more; more = after != "" {
 		answer, err := r.cluster.Ask(ctx, &messages.ListQuotas{After: after})
@@ -100,7 +102,9 @@ func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
 			r.named = append(r.named, fmt.Sprintf("tenant %s had no limit", t.Name))
 		}
 		if t.Row.VersionClock.GetEditedAt() >= r.part.From {
-			r.named = append(r.named, fmt.Sprintf("tenant %s changed versioning rules or deleted versions; look at `tiercel versioning`", t.Name))
+			r.named = append(r.named,
+				fmt.Sprintf("tenant %s changed versioning rules or deleted versions; look at `tiercel versioning`",
+					t.Name))
 		}
 	}
 	if r.part.Cluster.GetSettings().GetVersion() >= r.part.From {
@@ -152,7 +156,8 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 // removeOne deletes one version of a file, unless its content is still needed: by a file that waits for room, or by a
 // file without content on this node, which may be the same file under another name.
 func (r *redoing) removeOne(ctx context.Context, f, renamed *messages.LostFile) error {
-	if slices.ContainsFunc(r.waiting, func(w *messages.FileRow) bool { return archive.Identical(f.Row, w.SizeBytes, w.Crc32C, 1) }) {
+	if slices.ContainsFunc(r.waiting,
+		func(w *messages.FileRow) bool { return archive.Identical(f.Row, w.SizeBytes, w.Crc32C, 1) }) {
 		return nil
 	}
 	if renamed != nil {
@@ -217,5 +222,7 @@ func (r *redoing) moveAgain(ctx context.Context, f, renamed *messages.LostFile) 
 
 // sameRecords reports whether two rows refer to the same records.
 func sameRecords(a, b *messages.FileRow) bool {
-	return a.Manifest == b.Manifest && (a.Manifest != 0 || slices.EqualFunc(a.Extents, b.Extents, func(x, y *messages.Extent) bool { return proto.Equal(x, y) }))
+	return a.Manifest == b.Manifest &&
+		(a.Manifest != 0 ||
+			slices.EqualFunc(a.Extents, b.Extents, func(x, y *messages.Extent) bool { return proto.Equal(x, y) }))
 }

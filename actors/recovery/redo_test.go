@@ -26,7 +26,9 @@ type playedCluster struct {
 }
 
 func (c *playedCluster) Cluster(context.Context) (*messages.ClusterStatusReply, error) {
-	return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{TermStarts: []*messages.TermStart{{Term: 1, Index: 10}, {Term: 5, Index: 100}}}}, nil
+	return &messages.ClusterStatusReply{
+		Cluster: &messages.ClusterRow{TermStarts: []*messages.TermStart{{Term: 1, Index: 10}, {Term: 5, Index: 100}}},
+	}, nil
 }
 
 func (c *playedCluster) Ask(context.Context, messages.Headed) (messages.Answer, error) {
@@ -69,11 +71,15 @@ func (c *playedCluster) Put(_ context.Context, req *model.PutRequest) (*messages
 	return &messages.PutReply{}, nil
 }
 
-func (c *playedCluster) CopyVersion(ctx context.Context, _ string, _ *messages.FileRow, req *model.PutRequest) (*messages.PutReply, error) {
+func (c *playedCluster) CopyVersion(
+	ctx context.Context, _ string, _ *messages.FileRow, req *model.PutRequest,
+) (*messages.PutReply, error) {
 	return c.Put(ctx, req)
 }
 
-func (c *playedCluster) Delete(_ context.Context, _, path string, _ *messages.Conditions) (*messages.CommandResult, error) {
+func (c *playedCluster) Delete(
+	_ context.Context, _, path string, _ *messages.Conditions,
+) (*messages.CommandResult, error) {
 	delete(c.files, path)
 	c.room++
 	return &messages.CommandResult{}, nil
@@ -88,14 +94,16 @@ func keptNew(t *testing.T, unsure ...*messages.LostFile) vfs.FS {
 	row, err := proto.Marshal(&messages.FileRow{Version: 120, SizeBytes: 3, Crc32C: 7})
 	require.NoError(t, err)
 	require.NoError(t, out.tar.WriteHeader(&tar.Header{
-		Typeflag: tar.TypeReg, Name: "new", Size: 3, Format: tar.FormatPAX, PAXRecords: map[string]string{paxRow: base64.StdEncoding.EncodeToString(row)},
+		Typeflag: tar.TypeReg, Name: "new", Size: 3, Format: tar.FormatPAX,
+		PAXRecords: map[string]string{paxRow: base64.StdEncoding.EncodeToString(row)},
 	}))
 	_, err = io.WriteString(out.tar, "abc")
 	require.NoError(t, err)
 	require.NoError(t, out.close(true))
 	require.NoError(t, writeLostPart(fs, k.dir, &messages.LostPart{
-		From: 100, Committed: 130, Cluster: &messages.ClusterRow{TermStarts: []*messages.TermStart{{Term: 1, Index: 10}}},
-		Paths: []uint64{pathHash("t", "/new")}, Unsure: unsure,
+		From: 100, Committed: 130,
+		Cluster: &messages.ClusterRow{TermStarts: []*messages.TermStart{{Term: 1, Index: 10}}},
+		Paths:   []uint64{pathHash("t", "/new")}, Unsure: unsure,
 	}))
 	return fs
 }
@@ -116,11 +124,19 @@ func TestRedo_ARenamedFileThatDoesNotFitKeepsItsOldName(t *testing.T) {
 
 // Compaction had moved the content, so nothing but the checksum tells that it is the same file.
 func TestRedo_AFileThatWasRenamedKeepsItsOldNameWhileItsContentIsNowhereElse(t *testing.T) {
-	c := &playedCluster{files: map[string]*messages.FileRow{"/old": {Version: 50, SizeBytes: 5, Crc32C: 9, Extents: []*messages.Extent{{Volume: 1}}}}, room: 9}
+	c := &playedCluster{
+		files: map[string]*messages.FileRow{
+			"/old": {Version: 50, SizeBytes: 5, Crc32C: 9, Extents: []*messages.Extent{{Volume: 1}}},
+		}, room: 9,
+	}
 	fs := keptNew(t)
 	part, err := readLostPart(fs, keptPrefix+"1-100")
 	require.NoError(t, err)
-	part.Away = []*messages.LostFile{{Tenant: "t", Path: "/renamed", Row: &messages.FileRow{Version: 120, SizeBytes: 5, Crc32C: 9, Extents: []*messages.Extent{{Volume: 2}}}}}
+	part.Away = []*messages.LostFile{
+		{Tenant: "t", Path: "/renamed", Row: &messages.FileRow{
+			Version: 120, SizeBytes: 5, Crc32C: 9, Extents: []*messages.Extent{{Volume: 2}},
+		}},
+	}
 	part.Paths = append(part.Paths, pathHash("t", "/renamed"))
 	require.NoError(t, writeLostPart(fs, keptPrefix+"1-100", part))
 	done, err := Redo(t.Context(), c, fs)
@@ -131,7 +147,8 @@ func TestRedo_AFileThatWasRenamedKeepsItsOldNameWhileItsContentIsNowhereElse(t *
 
 func TestRedo_WhatIsLeftForOperatorsIsNamedOnceHoweverOftenItIsTried(t *testing.T) {
 	c := &playedCluster{files: map[string]*messages.FileRow{"/deleted": {Version: 50, SizeBytes: 9, Crc32C: 9}}}
-	done, err := Redo(t.Context(), c, keptNew(t, &messages.LostFile{Tenant: "t", Path: "/perhaps", Row: &messages.FileRow{Version: 60}}))
+	done, err := Redo(t.Context(), c,
+		keptNew(t, &messages.LostFile{Tenant: "t", Path: "/perhaps", Row: &messages.FileRow{Version: 60}}))
 	require.NoError(t, err)
 	require.Len(t, done, 1)
 	assert.Equal(t, 1, done[0].Created, "the delete made room for it")
@@ -139,7 +156,9 @@ func TestRedo_WhatIsLeftForOperatorsIsNamedOnceHoweverOftenItIsTried(t *testing.
 }
 
 func TestRedo_AnAnswerWithoutAMasterDecidesNothing(t *testing.T) {
-	c := &playedCluster{files: map[string]*messages.FileRow{"/new": {Version: 120, SizeBytes: 3, Crc32C: 7}}, room: 1, unchecked: true}
+	c := &playedCluster{
+		files: map[string]*messages.FileRow{"/new": {Version: 120, SizeBytes: 3, Crc32C: 7}}, room: 1, unchecked: true,
+	}
 	fs := keptNew(t)
 	_, err := Redo(t.Context(), c, fs)
 	assert.Equal(t, model.CodeNoMaster, model.CodeOf(err))

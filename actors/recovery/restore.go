@@ -24,7 +24,8 @@ func Restore(opt Options) (_ *Report, err error) {
 	}
 	if !isNew {
 		return nil, model.Errorf(model.CodeConflict, op,
-			"%s is the directory of a node already; name an empty one, or use `tiercel recover --catalog FILE`, which keeps its volumes", target.Name)
+			"%s is the directory of a node already; name an empty one, or use `tiercel recover --catalog FILE`, "+
+				"which keeps its volumes", target.Name)
 	}
 	b, err := load(op, opt.Backup) // before anything is written
 	if err != nil {
@@ -34,10 +35,15 @@ func Restore(opt Options) (_ *Report, err error) {
 	if cluster == nil {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "%s holds no cluster", opt.Backup.Name)
 	}
-	report := &Report{ClusterID: model.ClusterID(cluster.ClusterId), Generation: cluster.Generation + 1, Checkpoint: b.from, JournalTo: b.from, Backup: true}
+	report := &Report{
+		ClusterID: model.ClusterID(cluster.ClusterId), Generation: cluster.Generation + 1, Checkpoint: b.from,
+		JournalTo: b.from, Backup: true,
+	}
 	if opt.Generation != 0 {
 		if opt.Generation <= cluster.Generation {
-			return nil, model.Errorf(model.CodeInvalidArgument, op, "the backup is of generation %d; the restored cluster needs a higher one than that, not %d", cluster.Generation, opt.Generation)
+			return nil, model.Errorf(model.CodeInvalidArgument, op,
+				"the backup is of generation %d; the restored cluster needs a higher one than that, not %d",
+				cluster.Generation, opt.Generation)
 		}
 		report.Generation = opt.Generation
 	}
@@ -49,7 +55,10 @@ func Restore(opt Options) (_ *Report, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	r := &rebuilding{sources: &sources{}, base: b, report: report, now: opt.Now.UnixMilli(), index: b.cat.Applied() + catalog.RecoveryGap}
+	r := &rebuilding{
+		sources: &sources{}, base: b, report: report, now: opt.Now.UnixMilli(),
+		index: b.cat.Applied() + catalog.RecoveryGap,
+	}
 	if err := r.rebuild(report.Fork, dir.Identity().NodeID); err != nil {
 		return nil, err
 	}
@@ -95,9 +104,11 @@ func AsWorker(opt Options) (_ *Report, err error) {
 
 // gaveUp returns the text that is stored with the log that AsWorker sets aside.
 func (d *source) gaveUp() string {
-	text := fmt.Sprintf("This node of cluster %s, at generation %d, was made a worker by `tiercel recover --worker`, under a new Raft id.", d.node.ClusterID, d.node.Generation)
+	text := fmt.Sprintf("This node of cluster %s, at generation %d, was made a worker by `tiercel recover --worker`, "+
+		"under a new Raft id.", d.node.ClusterID, d.node.Generation)
 	if d.node.SupersededBy != 0 {
-		text += fmt.Sprintf("\nIt had met generation %d of its cluster, which is there without it.", d.node.SupersededBy)
+		text += fmt.Sprintf("\nIt had met generation %d of its cluster, which is there without it.",
+			d.node.SupersededBy)
 	}
 	return text
 }

@@ -78,9 +78,11 @@ func (s *sources) open(d Dir, opt Options) error {
 	first := s.dirs[0].node
 	switch {
 	case src.node.ClusterID != first.ClusterID:
-		return model.Errorf(model.CodeConflict, op, "%s is of cluster %s, and %s of cluster %s", d.Name, src.node.ClusterID, s.dirs[0].name, first.ClusterID)
+		return model.Errorf(model.CodeConflict, op,
+			"%s is of cluster %s, and %s of cluster %s", d.Name, src.node.ClusterID, s.dirs[0].name, first.ClusterID)
 	case slices.ContainsFunc(s.dirs[:len(s.dirs)-1], func(o *source) bool { return o.node.NodeID == src.node.NodeID }):
-		return model.Errorf(model.CodeConflict, op, "%s is a copy of another of the directories: both are of node %s", d.Name, src.node.NodeID)
+		return model.Errorf(model.CodeConflict, op,
+			"%s is a copy of another of the directories: both are of node %s", d.Name, src.node.NodeID)
 	}
 	return nil
 }

@@ -18,7 +18,9 @@ func TestAsWorker_SaysWhatHappenedAndThatAClusterThatGoesOnTakesItIn(t *testing.
 	fs := vfs.NewMemFS(1)
 	dir, err := datadir.Open(fs, entropy(7), false)
 	require.NoError(t, err)
-	require.NoError(t, dir.UpdateNode(func(n *datadir.NodeFile) { n.ClusterID, n.Generation, n.HeldLog = "c-0123456789abcdef", 1, true }))
+	require.NoError(t, dir.UpdateNode(func(n *datadir.NodeFile) {
+		n.ClusterID, n.Generation, n.HeldLog = "c-0123456789abcdef", 1, true
+	}))
 	old := dir.Identity()
 	f, err := fs.Create("log/0001.wal") // of a log that is damaged
 	require.NoError(t, err)

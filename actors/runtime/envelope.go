@@ -32,7 +32,8 @@ func seal(rt Runtime, msg any, limit int) (*messages.Envelope, error) {
 	const op = "send to another node"
 	m, ok := msg.(proto.Message)
 	if !ok {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "a %s is not a protobuf message; only those travel between nodes", goTypeName(msg))
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"a %s is not a protobuf message; only those travel between nodes", goTypeName(msg))
 	}
 	name := m.ProtoReflect().Descriptor().FullName()
 	if !travels(name) {
@@ -43,9 +44,12 @@ func seal(rt Runtime, msg any, limit int) (*messages.Envelope, error) {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "%s cannot be encoded: %w", name, err)
 	}
 	if len(payload) > limit {
-		return nil, model.Errorf(model.CodeTooLarge, op, "%s has %d bytes; at most %d travel between nodes, send less at a time", name, len(payload), limit)
+		return nil, model.Errorf(model.CodeTooLarge, op,
+			"%s has %d bytes; at most %d travel between nodes, send less at a time", name, len(payload), limit)
 	}
-	return &messages.Envelope{Type: string(name), Payload: payload, Origin: string(rt.Node()), Incarnation: rt.Incarnation()}, nil
+	return &messages.Envelope{
+		Type: string(name), Payload: payload, Origin: string(rt.Node()), Incarnation: rt.Incarnation(),
+	}, nil
 }
 
 // Refuse counts and logs a message that Seal refused.
@@ -66,7 +70,8 @@ func Open(host Host, e *messages.Envelope) proto.Message {
 	msg, counter, err := open(host, e)
 	if err != nil {
 		if n, log := Count(counter); log {
-			host.Log().Warn("message from another node dropped", slog.String("origin", e.GetOrigin()), slog.Uint64("count", n), slog.Any("error", err))
+			host.Log().Warn("message from another node dropped",
+				slog.String("origin", e.GetOrigin()), slog.Uint64("count", n), slog.Any("error", err))
 		}
 		return nil
 	}
@@ -78,7 +83,8 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 	counters := host.Counters()
 	name := protoreflect.FullName(e.GetType())
 	if e.GetTo() != 0 && e.GetTo() != mark(host.Node()) {
-		return nil, &counters.Misdirected, model.Errorf(model.CodeUnavailable, op, "the %s is for another node, which had this address before", name)
+		return nil, &counters.Misdirected, model.Errorf(model.CodeUnavailable, op,
+			"the %s is for another node, which had this address before", name)
 	}
 	if !introduces[name] && !host.Admit(model.NodeID(e.GetOrigin()), e.GetIncarnation()) {
 		return nil, &counters.StaleIncarnations, model.Errorf(model.CodeStaleEpoch, op,
@@ -86,11 +92,13 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 	}
 	typ, err := protoregistry.GlobalTypes.FindMessageByName(name)
 	if err != nil || !travels(name) {
-		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeInvalidArgument, op, "this version knows no message %q", e.GetType())
+		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeInvalidArgument, op,
+			"this version knows no message %q", e.GetType())
 	}
 	msg := typ.New().Interface()
 	if err := messages.UnmarshalShared(e.GetPayload(), msg); err != nil {
-		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeCorrupt, op, "the %s cannot be decoded: %w", e.GetType(), err)
+		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeCorrupt, op, "the %s cannot be decoded: %w",
+			e.GetType(), err)
 	}
 	return msg, nil, nil
 }
@@ -99,7 +107,8 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 // their receiver checks it instead. The original node must stay reachable when a copy of its data directory runs with a
 // higher incarnation.
 var introduces = map[protoreflect.FullName]bool{
-	"tiercel.v1.Greet": true, "tiercel.v1.GreetReply": true, "tiercel.v1.AreYouThere": true, "tiercel.v1.IAmHere": true, "tiercel.v1.Heartbeat": true,
+	"tiercel.v1.Greet": true, "tiercel.v1.GreetReply": true, "tiercel.v1.AreYouThere": true, "tiercel.v1.IAmHere": true,
+	"tiercel.v1.Heartbeat": true,
 }
 
 // inside lists the messages that are valid only between actors of one node, such as committed entries and leadership
@@ -107,16 +116,21 @@ var introduces = map[protoreflect.FullName]bool{
 var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.ApplyEntries": true, "tiercel.v1.EntriesApplied": true, "tiercel.v1.CommandsApplied": true,
 	"tiercel.v1.AttachCatalog": true, "tiercel.v1.CatalogLoaded": true, "tiercel.v1.LogMembers": true,
-	"tiercel.v1.TakeSnapshot": true, "tiercel.v1.SnapshotTaken": true, "tiercel.v1.InstallSnapshot": true, "tiercel.v1.SnapshotInstalled": true,
-	"tiercel.v1.LeadershipChanged": true, "tiercel.v1.CandidateRanks": true, "tiercel.v1.Admitted": true, "tiercel.v1.DiscoveredPeers": true,
-	"tiercel.v1.Propose": true, "tiercel.v1.ProposeReply": true, "tiercel.v1.TransferLeadership": true, "tiercel.v1.TransferLeadershipReply": true,
-	"tiercel.v1.ChangeVoters": true, "tiercel.v1.ChangeVotersReply": true,
+	"tiercel.v1.TakeSnapshot": true, "tiercel.v1.SnapshotTaken": true, "tiercel.v1.InstallSnapshot": true,
+	"tiercel.v1.SnapshotInstalled": true,
+	"tiercel.v1.LeadershipChanged": true, "tiercel.v1.CandidateRanks": true, "tiercel.v1.Admitted": true,
+	"tiercel.v1.DiscoveredPeers": true,
+	"tiercel.v1.Propose":         true, "tiercel.v1.ProposeReply": true, "tiercel.v1.TransferLeadership": true,
+	"tiercel.v1.TransferLeadershipReply": true,
+	"tiercel.v1.ChangeVoters":            true, "tiercel.v1.ChangeVotersReply": true,
 	"tiercel.v1.DescribeLog": true, "tiercel.v1.DescribeLogReply": true, "tiercel.v1.StandbyMatch": true,
-	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true, "tiercel.v1.WrongClocks": true,
+	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true,
+	"tiercel.v1.WrongClocks": true,
 }
 
 // travels reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither node-local nor
 // itself a wrapper. Protoactor's own messages would let a peer control actors.
 func travels(name protoreflect.FullName) bool {
-	return strings.HasPrefix(string(name), "tiercel.v1.") && name != "tiercel.v1.Envelope" && name != "tiercel.v1.BulkFrame" && !inside[name]
+	return strings.HasPrefix(string(name), "tiercel.v1.") && name != "tiercel.v1.Envelope" &&
+		name != "tiercel.v1.BulkFrame" && !inside[name]
 }

@@ -28,7 +28,8 @@ func (r *receiver) Admit(_ model.NodeID, n uint64) bool { return n > 0 }
 // a message that may travel, and says no more than the payload.
 func FuzzEnvelope(f *testing.F) {
 	for _, m := range []proto.Message{
-		&messages.Stat{Path: "/a"}, &messages.RaftMessages{From: 1, Messages: [][]byte{{1}}}, &messages.Heartbeat{}, &messages.OpenVolume{Volume: 1},
+		&messages.Stat{Path: "/a"}, &messages.RaftMessages{From: 1, Messages: [][]byte{{1}}}, &messages.Heartbeat{},
+		&messages.OpenVolume{Volume: 1},
 		&messages.ApplyEntries{}, &messages.AppendRecords{Items: []*messages.AppendItem{{Body: []byte("x")}}},
 	} {
 		payload, err := proto.Marshal(m)

@@ -49,14 +49,17 @@ func (r *Root) Started() []*actor.PID {
 }
 
 // HandleFailure implements protoactor's SupervisorStrategy.
-func (r *Root) HandleFailure(system *actor.ActorSystem, _ actor.Supervisor, who *actor.PID, _ *actor.RestartStatistics, reason, _ any) {
+func (r *Root) HandleFailure(
+	system *actor.ActorSystem, _ actor.Supervisor, who *actor.PID, _ *actor.RestartStatistics, reason, _ any,
+) {
 	r.mu.Lock()
 	child := r.byName[who.Id]
 	backoff, ok := child.fail(r.host.Now())
 	r.mu.Unlock()
 	if !ok {
 		r.host.Counters().Escalations.Add(1)
-		r.host.Halt(model.Errorf(model.CodeInternal, "supervise", "the actor %s failed more than %d times in %v, the last time with: %v",
+		r.host.Halt(model.Errorf(model.CodeInternal, "supervise",
+			"the actor %s failed more than %d times in %v, the last time with: %v",
 			who.Id, child.policy.max, child.policy.within, Reason(reason)))
 		return
 	}

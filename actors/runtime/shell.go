@@ -96,7 +96,8 @@ func (s *Shell) onTimer(t *timer) {
 
 func (s *Shell) onOffloaded(o *offloaded) {
 	if o.failure != nil {
-		s.ctx.Log().Error("offloaded work panicked", slog.Any("reason", o.failure.Value), slog.String("stack", string(o.failure.Stack)))
+		s.ctx.Log().Error("offloaded work panicked",
+			slog.Any("reason", o.failure.Value), slog.String("stack", string(o.failure.Stack)))
 	}
 	switch {
 	case o.shell != s:
@@ -144,7 +145,8 @@ func (s *Shell) guard(msg any) {
 	f, logged := r.(*failed)
 	if !logged {
 		f = &failed{reason: r}
-		s.ctx.Log().Error("actor panicked", slog.Any("reason", r), slog.String("message", MessageName(msg)), slog.String("stack", string(debug.Stack())))
+		s.ctx.Log().Error("actor panicked", slog.Any("reason", r), slog.String("message", MessageName(msg)),
+			slog.String("stack", string(debug.Stack())))
 	}
 	s.host.Counters().Panics.Add(1)
 	if s.ending {

@@ -76,7 +76,10 @@ func (c *supervised) stop() {
 
 // HandleFailure implements protoactor's SupervisorStrategy for the children of
 // this actor. It runs in this actor's mailbox.
-func (s *Shell) HandleFailure(system *actor.ActorSystem, supervisor actor.Supervisor, who *actor.PID, _ *actor.RestartStatistics, reason, message any) {
+func (s *Shell) HandleFailure(
+	system *actor.ActorSystem, supervisor actor.Supervisor, who *actor.PID, _ *actor.RestartStatistics,
+	reason, message any,
+) {
 	child := s.children[who.Id]
 	if child == nil || child.stopped {
 		supervisor.StopChildren(who)
@@ -85,7 +88,8 @@ func (s *Shell) HandleFailure(system *actor.ActorSystem, supervisor actor.Superv
 	backoff, ok := child.fail(s.host.Now())
 	if !ok {
 		s.host.Counters().Escalations.Add(1)
-		s.ctx.Log().Error("restarts exhausted, the failure escalates", slog.String("child", who.Id), slog.Int("failures", len(child.failures)))
+		s.ctx.Log().Error("restarts exhausted, the failure escalates",
+			slog.String("child", who.Id), slog.Int("failures", len(child.failures)))
 		supervisor.EscalateFailure(reason, message)
 		return
 	}

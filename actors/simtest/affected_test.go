@@ -18,7 +18,9 @@ func (p *probe) affected() (out []string) {
 	p.t.Helper()
 	g := affected.Gathering{Limit: 10_000}
 	for after, more := "", true; more; {
-		r := ask[*messages.FindAffectedReply](p, gatewayPath, &messages.FindAffected{Header: p.header(), After: after, Rows: 7, Limit: 3})
+		r := ask[*messages.FindAffectedReply](p, gatewayPath, &messages.FindAffected{
+			Header: p.header(), After: after, Rows: 7, Limit: 3,
+		})
 		require.Nil(p.t, r.Error)
 		within, room := g.Add(affected.Page{Files: r.Files, Next: r.Next, Within: r.Within})
 		after, more = r.Next, within || room
@@ -75,10 +77,14 @@ func TestStory_TheFilesOfWhichTheOnlyHolderIsAwayAreNamedAndThoseOfWhichItIsGone
 	require.Less(t, len(paths), 90, "others hold the rest of tier 3")
 
 	victim.turnOff(false)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.stateOf(victim) == messages.WorkerState_UNREACHABLE }, time.Minute))
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return p.stateOf(victim) == messages.WorkerState_UNREACHABLE
+	}, time.Minute))
 	assert.Equal(t, each(paths, messages.ContentState_CONTENT_STRANDED), p.affected())
 
-	r := ask[*messages.RemoveNodeReply](p, gatewayPath, &messages.RemoveNode{Header: p.header(), Node: string(victim.name), Forced: true})
+	r := ask[*messages.RemoveNodeReply](p, gatewayPath, &messages.RemoveNode{
+		Header: p.header(), Node: string(victim.name), Forced: true,
+	})
 	require.Nil(t, r.Error)
 	assert.Equal(t, each(paths, messages.ContentState_CONTENT_LOST), p.affected())
 	assert.Equal(t, paths[:1], p.lostPaths(paths[:1]), "deleted, it is named no more")
@@ -88,7 +94,8 @@ func TestStory_TheFilesOfWhichTheOnlyHolderIsAwayAreNamedAndThoseOfWhichItIsGone
 // lostPaths deletes files and returns those that were there.
 func (p *probe) lostPaths(paths []string) (deleted []string) {
 	for _, path := range paths {
-		if r := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{Header: p.header(), Tenant: clientTenant, Path: path}); r.Error == nil {
+		if r := ask[*messages.MutationReply](p, gatewayPath,
+			&messages.Delete{Header: p.header(), Tenant: clientTenant, Path: path}); r.Error == nil {
 			deleted = append(deleted, path)
 		}
 	}

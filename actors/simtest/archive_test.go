@@ -39,7 +39,8 @@ func TestStory_WhatIsSaidToBeJournaledSurvivesTheNextMoment(t *testing.T) {
 		p.journaled()
 		put := p.put("/models/a", "a", nil)
 		require.Nil(t, put.Error)
-		require.True(t, p.story.world.RunUntil(func() bool { return p.archive().JournalIndex >= put.Row.Version }, time.Minute))
+		require.True(t,
+			p.story.world.RunUntil(func() bool { return p.archive().JournalIndex >= put.Row.Version }, time.Minute))
 		p.story.loseTheLog(t, true)
 		report, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[0], true))
 		require.NoError(t, err)
@@ -71,7 +72,8 @@ func TestStory_AVolumeIsNotDroppedBeforeTheJournalKnowsThatItIsEmpty(t *testing.
 		deleted := func() bool {
 			now := p.volumes()
 			for id, row := range before {
-				if row.LiveBytes > 0 && len(now) > 0 && now[id] == nil && !slices.ContainsFunc(p.story.hosts, func(h *host) bool { return h.data.Volumes.Has(model.VolumeID(id)) }) {
+				if row.LiveBytes > 0 && len(now) > 0 && now[id] == nil && !slices.ContainsFunc(p.story.hosts,
+					func(h *host) bool { return h.data.Volumes.Has(model.VolumeID(id)) }) {
 					return true
 				}
 			}
@@ -81,7 +83,8 @@ func TestStory_AVolumeIsNotDroppedBeforeTheJournalKnowsThatItIsEmpty(t *testing.
 		p.story.loseTheLog(t, false)
 		report, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[0], true))
 		require.NoError(t, err)
-		require.Zero(t, report.Elsewhere, "seed %d: content is gone with a volume that was dropped: %v", seed, report.Missing)
+		require.Zero(t, report.Elsewhere,
+			"seed %d: content is gone with a volume that was dropped: %v", seed, report.Missing)
 		p.comeBack(p.story.hosts[0])
 		p.checkKept(kept)
 	}
@@ -123,7 +126,8 @@ func TestStory_PiecesOfTheJournalAreCarriedFromMachinesThatCannotBeReached(t *te
 	_, err = recovery.AsWorker(others)
 	require.NoError(t, err)
 	p.comeBack(founder)
-	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute), "%v", p.story.unverified())
+	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute), "%v",
+		p.story.unverified())
 	p.requireAll(want)
 }
 
@@ -190,7 +194,8 @@ func TestStory_ANewMasterJournalsWhatTheOldOneLeftAtOnce(t *testing.T) {
 	late := old.catalog.Applied()
 	old.turnOff(false)
 	p.host = p.story.living()[0]
-	require.True(t, p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old }, time.Minute))
+	require.True(t,
+		p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old }, time.Minute))
 	p.waitReady()
 	p.story.world.Run(3 * time.Second)
 	r := p.archive()

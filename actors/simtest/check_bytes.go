@@ -16,7 +16,8 @@ import (
 func (s *story) checkContent(in input, m *messages.StatReply) string {
 	value, known := s.values.find(m.Row.Crc32C, m.Row.SizeBytes)
 	if !known {
-		s.violate("%s has content that nobody wrote (crc %08x, %d bytes)", pathOf(in.group, in.path), m.Row.Crc32C, m.Row.SizeBytes)
+		s.violate("%s has content that nobody wrote (crc %08x, %d bytes)", pathOf(in.group, in.path), m.Row.Crc32C,
+			m.Row.SizeBytes)
 		return "?"
 	}
 	if c := s.catalogAt(m.Row.Version); c != nil {
@@ -45,7 +46,8 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 					durable = state.End
 				}
 				if uint64(state.ID) == e.Volume && state.Damage == "" && durable < e.Offset+e.RecordBytes {
-					s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier, member.Node, durable, e)
+					s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier,
+						member.Node, durable, e)
 				}
 			}
 		}
@@ -129,7 +131,8 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 		if h == nil || h.gone || h.data == nil {
 			continue
 		}
-		got, readErr := h.data.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
+		got, readErr := h.data.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
+			e.BodyBytes, nil)
 		if readErr == nil {
 			body, err = got, nil
 			continue

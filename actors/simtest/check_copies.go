@@ -150,7 +150,8 @@ func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
 			case m == nil:
 				return false, fmt.Sprintf("%s has a copy of volume %d and is no member", h.name, state.ID)
 			case m.ReplicaGen != state.ReplicaGen:
-				return false, fmt.Sprintf("%s has replica generation %d of volume %d, the row has %d", h.name, state.ReplicaGen, state.ID, m.ReplicaGen)
+				return false, fmt.Sprintf("%s has replica generation %d of volume %d, the row has %d", h.name,
+					state.ReplicaGen, state.ID, m.ReplicaGen)
 			}
 		}
 	}
@@ -190,7 +191,8 @@ func (s *story) compareCopies(row *messages.VolumeRow) {
 		}
 		got, _, err := h.data.Volumes.ReadRaw(model.VolumeID(row.Id), 0, int(row.SealedEnd))
 		if err != nil || uint64(len(got)) != row.SealedEnd {
-			s.violate("%s is a whole copy of volume %d and has %d of %d bytes (%v)", m.Node, row.Id, len(got), row.SealedEnd, err)
+			s.violate("%s is a whole copy of volume %d and has %d of %d bytes (%v)", m.Node, row.Id, len(got),
+				row.SealedEnd, err)
 			continue
 		}
 		if first != nil && !bytes.Equal(first, got) {

@@ -23,7 +23,8 @@ func (s *story) lookAtQuota(h *host) {
 		row, _ := h.catalog.Tenant(name)
 		s.count("state looked at with a limit")
 		if row.UsedBytes > max(row.LimitBytes, row.UsedWhenLimitedBytes) {
-			s.violate("tenant %s uses %d bytes of %d at index %d (%d when that was set)", name, row.UsedBytes, row.LimitBytes, place.index, row.UsedWhenLimitedBytes)
+			s.violate("tenant %s uses %d bytes of %d at index %d (%d when that was set)", name, row.UsedBytes,
+				row.LimitBytes, place.index, row.UsedWhenLimitedBytes)
 		}
 	}
 	for _, d := range h.catalog.Miscounted() {
@@ -69,7 +70,8 @@ func (s *story) checkReserved() {
 		return
 	}
 	if !s.world.RunUntil(func() bool { return a.released && a.verified }, quota.Lease+time.Minute) {
-		s.violate("%d bytes are still reserved although nobody writes, or usage was not verified (%v)", a.reserved, a.verified)
+		s.violate("%d bytes are still reserved although nobody writes, or usage was not verified (%v)",
+			a.reserved, a.verified)
 	}
 }
 

@@ -179,7 +179,9 @@ func (c *client) send(ctx *runtime.Context) {
 	case in.kind == opDelete:
 		s.ask = &messages.Delete{Header: h, Tenant: clientTenant, Path: path, Conditions: cond}
 	case in.kind == opMove:
-		s.ask = &messages.Move{Header: h, Tenant: clientTenant, From: path, To: pathOf(in.group, in.to), Overwrite: true}
+		s.ask = &messages.Move{
+			Header: h, Tenant: clientTenant, From: path, To: pathOf(in.group, in.to), Overwrite: true,
+		}
 	case s.parts == nil:
 		s.ask = &messages.Put{Header: h, File: s.file, Body: s.content, IdempotencyKey: s.keyed}
 	case s.upload == 0:

@@ -16,12 +16,16 @@ const maxBatchItems = 8
 func (c *client) prepareBatch(s *step) {
 	for n := 2 + c.random.IntN(maxBatchItems-1); n > 0; n-- {
 		group := c.random.IntN(len(groups))
-		in := input{kind: opPut, group: group, path: c.random.IntN(len(groups[group].paths)), value: fmt.Sprintf("c%d.%d.%d", c.number, c.left, n)}
+		in := input{
+			kind: opPut, group: group, path: c.random.IntN(len(groups[group].paths)),
+			value: fmt.Sprintf("c%d.%d.%d", c.number, c.left, n),
+		}
 		content := blob(in.value, 1+c.random.IntN(maxBlobBytes))
 		c.story.values.add(in.value, content)
 		s.items = append(s.items, operation{client: c.number, in: in})
 		s.puts = append(s.puts, &messages.Put{Body: content, File: &messages.FileAttributes{
-			Tenant: clientTenant, Path: pathOf(in.group, in.path), SizeBytes: uint64(len(content)), Crc32C: crc32.Checksum(content, castagnoli),
+			Tenant: clientTenant, Path: pathOf(in.group, in.path), SizeBytes: uint64(len(content)),
+			Crc32C: crc32.Checksum(content, castagnoli),
 		}})
 	}
 }
@@ -54,7 +58,8 @@ func (c *client) onBatch(ctx *runtime.Context, m *messages.PutBatchReply) {
 			c.story.checkAcknowledged(reply, time.Duration(s.op.call))
 			out = output{version: reply.Result.Version, created: reply.Result.Created}
 			if out.version <= newest[path] {
-				c.story.violate("item %d of a batch made version %d of %s, one before it made %d", i, out.version, path, newest[path])
+				c.story.violate("item %d of a batch made version %d of %s, one before it made %d", i, out.version,
+					path, newest[path])
 			}
 			newest[path] = out.version
 		}

@@ -40,14 +40,18 @@ func (c *client) prepareBurst(s *step) {
 		in.burst = burst{client: c.number, number: c.bursts, place: place}
 		if c.random.IntN(3) == 0 {
 			in.kind = opDelete
-			s.burst.asks = append(s.burst.asks, &messages.Delete{Header: &messages.Header{}, Tenant: clientTenant, Path: path})
+			s.burst.asks = append(s.burst.asks, &messages.Delete{
+				Header: &messages.Header{}, Tenant: clientTenant, Path: path,
+			})
 		} else {
 			in.kind, in.value = opPut, fmt.Sprintf("c%d.%d/%d", c.number, c.left, place)
 			content := blob(in.value, 1+c.random.IntN(maxBlobBytes))
 			c.story.values.add(in.value, content)
-			s.burst.asks = append(s.burst.asks, &messages.Put{Header: &messages.Header{}, Body: content, File: &messages.FileAttributes{
-				Tenant: clientTenant, Path: path, SizeBytes: uint64(len(content)), Crc32C: crc32.Checksum(content, castagnoli),
-			}})
+			s.burst.asks = append(s.burst.asks, &messages.Put{Header: &messages.Header{}, Body: content,
+				File: &messages.FileAttributes{
+					Tenant: clientTenant, Path: path, SizeBytes: uint64(len(content)),
+					Crc32C: crc32.Checksum(content, castagnoli),
+				}})
 		}
 		s.burst.sent = append(s.burst.sent, operation{client: c.number, in: in, out: output{unknown: true}})
 	}

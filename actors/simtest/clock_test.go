@@ -46,7 +46,10 @@ func TestStory_OneWrongClockEndsNoLicence(t *testing.T) {
 	}
 	next.node.SetWallClock(decades)
 	old.turnOff(false)
-	require.True(t, p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old && m.ready }, 20*time.Second), p.story.state())
+	require.True(t, p.story.world.RunUntil(func() bool {
+		m := p.story.master()
+		return m != nil && m != old && m.ready
+	}, 20*time.Second), p.story.state())
 	require.False(t, p.story.world.RunUntil(p.story.expired, 5*time.Second), "%s", p.story.master().name)
 	assert.Empty(t, p.story.bad)
 }
@@ -67,9 +70,12 @@ func TestStory_ALicenceThatEndedByWrongClocksGoesOnWhenTheyAreRight(t *testing.T
 		for _, h := range p.story.hosts {
 			h.node.SetWallClock(0)
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return !p.story.expired() }, 10*time.Second), "%d nodes", nodes)
+		require.True(t, p.story.world.RunUntil(func() bool { return !p.story.expired() }, 10*time.Second),
+			"%d nodes", nodes)
 		if nodes > 1 {
-			require.True(t, p.story.world.RunUntil(func() bool { return p.copiesOf(model.TierCritical) == 3 }, 5*time.Minute), "%v", p.catalogRows())
+			require.True(t, p.story.world.RunUntil(func() bool {
+				return p.copiesOf(model.TierCritical) == 3
+			}, 5*time.Minute), "%v", p.catalogRows())
 		}
 		assert.Equal(t, "with one copy", p.value("/models/a"))
 		assert.Empty(t, p.story.bad)
@@ -90,12 +96,14 @@ func TestStory_TheStatusNamesTheNodeWhoseClockIsWrong(t *testing.T) {
 	p := newClusterProbe(t, 1320, 3)
 	warnings := func() string {
 		p.story.world.Run(5 * time.Second)
-		return strings.Join(warning.Texts(ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()}).Warnings), "\n")
+		return strings.Join(warning.Texts(ask[*messages.ClusterStatusReply](p, gatewayPath,
+			&messages.ClusterStatus{Header: p.header()}).Warnings), "\n")
 	}
 	require.Empty(t, warnings())
 	for _, h := range p.story.hosts { // the master among them
 		h.node.SetWallClock(-2 * time.Hour)
-		assert.Contains(t, warnings(), "the clock of "+string(h.name)+" is 2 hours behind most others: correct it on that machine")
+		assert.Contains(t, warnings(),
+			"the clock of "+string(h.name)+" is 2 hours behind most others: correct it on that machine")
 		h.node.SetWallClock(0)
 	}
 	assert.Empty(t, warnings())

@@ -14,7 +14,10 @@ import (
 
 func TestStory_AClusterWithoutFaultsAnswersEveryOperation(t *testing.T) {
 	for _, nodes := range []int{2, 3, 5, 7} {
-		out := Run(Params{Seed: uint64(nodes), Nodes: nodes, Clients: 3, Operations: 40, Horizon: 10 * time.Second, Log: replayLog(), Trace: replayTrace()})
+		out := Run(Params{
+			Seed: uint64(nodes), Nodes: nodes, Clients: 3, Operations: 40, Horizon: 10 * time.Second, Log: replayLog(),
+			Trace: replayTrace(),
+		})
 		require.Empty(t, out.Violations, "%d nodes", nodes)
 		require.GreaterOrEqual(t, len(out.History), 120)
 		for _, o := range out.History {
@@ -58,7 +61,8 @@ func TestStory_WritesToOnePathKeepTheirOrderThroughAFailover(t *testing.T) {
 				m.node.Crash(false)
 			}
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return len(p.got) == 19 }, time.Minute), "seed %d: %d answers", seed, len(p.got))
+		require.True(t, p.story.world.RunUntil(func() bool { return len(p.got) == 19 }, time.Minute),
+			"seed %d: %d answers", seed, len(p.got))
 		for _, r := range p.got {
 			if d, ok := r.(*messages.MutationReply); ok {
 				assert.Empty(t, d.GetError().GetCode(), "seed %d: each delete finds the put before it", seed)
@@ -93,11 +97,16 @@ func TestStory_ADeadWorkerIsDegradedUnreachableAndDecommissionedInTime(t *testin
 	victim.gone = true // nobody starts it again
 	victim.node.Crash(false)
 	died := p.story.world.Now()
-	require.True(t, p.story.world.RunUntil(func() bool { return len(p.transitions(string(victim.name))) >= 3 }, 20*heartbeatInterval))
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return len(p.transitions(string(victim.name))) >= 3
+	}, 20*heartbeatInterval))
 	for i, want := range []struct {
 		to     messages.WorkerState
 		missed int
-	}{{messages.WorkerState_DEGRADED, 3}, {messages.WorkerState_UNREACHABLE, 5}, {messages.WorkerState_DECOMMISSIONED, 10}} {
+	}{
+		{messages.WorkerState_DEGRADED, 3}, {messages.WorkerState_UNREACHABLE, 5},
+		{messages.WorkerState_DECOMMISSIONED, 10},
+	} {
 		tr := p.transitions(string(victim.name))[i]
 		assert.Equal(t, want.to, tr.To)
 		assert.EqualValues(t, want.missed, tr.Missed)
@@ -148,7 +157,8 @@ func TestStory_AMasterThatWakesUpAcknowledgesNothingOfItsOwn(t *testing.T) {
 			}
 		}
 		sleeper := len(p.got)
-		require.True(t, p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old }, 10*time.Second), "seed %d: %s", seed, p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old },
+			10*time.Second), "seed %d: %s", seed, p.story.state())
 		require.Nil(t, p.put("/models/a", "by the new master", nil).Error)
 		p.story.world.Run(25 * time.Second)
 		// What the sleeper was sent goes through the new master, after the other, or nowhere.
@@ -175,15 +185,20 @@ func TestStory_AMasterThatIsCutOffAndHasASlowClockReadsNothingStale(t *testing.T
 				p.host = h
 			}
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old && p.host.ready }, 4*time.Second), "seed %d: %s", seed, p.story.state())
+		require.True(t,
+			p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old && p.host.ready },
+				4*time.Second), "seed %d: %s", seed, p.story.state())
 		require.Nil(t, p.put("/models/a", "after", nil).Error)
 		if old.ready {
 			inTime++ // it still believes that it is master
 		}
 		p.host = old
-		r := ask[*messages.StatReply](p, gatewayPath, &messages.Stat{Header: p.header(), Tenant: clientTenant, Path: "/models/a"})
+		r := ask[*messages.StatReply](p, gatewayPath, &messages.Stat{
+			Header: p.header(), Tenant: clientTenant, Path: "/models/a",
+		})
 		value, _ := p.story.values.find(r.Row.GetCrc32C(), r.Row.GetSizeBytes())
-		assert.True(t, value == "after" || r.Unchecked || r.Error != nil, "seed %d: stale read of %q, and it is not marked", seed, value)
+		assert.True(t, value == "after" || r.Unchecked || r.Error != nil,
+			"seed %d: stale read of %q, and it is not marked", seed, value)
 	}
 	assert.Positive(t, inTime, "the old master was never asked in time")
 }
@@ -198,7 +213,10 @@ func TestStory_ALargeBodyIsNotTakenInBeforeThereIsAMaster(t *testing.T) {
 	open := func(budget int64) *messages.OpenUpload {
 		h := p.header()
 		h.BudgetMs = budget
-		return &messages.OpenUpload{Header: h, File: &messages.FileAttributes{Tenant: clientTenant, Path: "/models/large", SizeBytes: 100 << 20}}
+		return &messages.OpenUpload{
+			Header: h,
+			File:   &messages.FileAttributes{Tenant: clientTenant, Path: "/models/large", SizeBytes: 100 << 20},
+		}
 	}
 	began := p.story.world.Now()
 	r := ask[*messages.OpenUploadReply](p, gatewayPath, open(2000))
@@ -242,7 +260,8 @@ func TestStory_AWorkerObeysNobodyOfAnOlderEpoch(t *testing.T) {
 		}
 		r := ask[*messages.ReportVolumesReply](p, workerPath, &messages.ReportVolumes{Header: order()})
 		assert.Equal(t, "stale_epoch", r.Error.GetCode(), "restarted: %v", restarted)
-		f := ask[*messages.FenceVolumeReply](p, workerPath, &messages.FenceVolume{Header: order(), Volume: 1, Generation: 1})
+		f := ask[*messages.FenceVolumeReply](p, workerPath,
+			&messages.FenceVolume{Header: order(), Volume: 1, Generation: 1})
 		assert.Equal(t, "stale_epoch", f.Error.GetCode(), "restarted: %v", restarted)
 	}
 }
@@ -257,9 +276,11 @@ func TestStory_AWorkerThatLeftIsNotTakenInAgain(t *testing.T) {
 	if leaver == m {
 		leaver = p.story.hosts[2]
 	}
-	r := ask[*messages.RemoveNodeReply](p, gatewayPath, &messages.RemoveNode{Header: p.header(), Node: string(leaver.name)})
+	r := ask[*messages.RemoveNodeReply](p, gatewayPath,
+		&messages.RemoveNode{Header: p.header(), Node: string(leaver.name)})
 	require.Nil(t, r.Error)
-	require.True(t, p.story.world.RunUntil(func() bool { return !leaver.node.Up() }, 10*time.Second), "it ends when it hears of it")
+	require.True(t, p.story.world.RunUntil(func() bool { return !leaver.node.Up() }, 10*time.Second),
+		"it ends when it hears of it")
 	assert.ErrorContains(t, leaver.node.Halted(), "left")
 	p.story.world.Run(5 * time.Second)
 	assert.False(t, leaver.ready)

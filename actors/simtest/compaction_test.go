@@ -28,7 +28,8 @@ func (p *probe) sendLarge(path, value string, tier model.Tier) {
 // answered waits until everything that was sent has an answer without an error.
 func (p *probe) answered(n int) {
 	p.t.Helper()
-	require.True(p.t, p.story.world.RunUntil(func() bool { return len(p.got) >= n }, time.Minute), "%d of %d answers: %s", len(p.got), n, p.story.state())
+	require.True(p.t, p.story.world.RunUntil(func() bool { return len(p.got) >= n }, time.Minute),
+		"%d of %d answers: %s", len(p.got), n, p.story.state())
 	for _, m := range p.got {
 		switch r := m.(type) {
 		case *messages.PutReply:
@@ -75,7 +76,8 @@ func (p *probe) volumes() map[uint64]*messages.VolumeRow {
 func (p *probe) compacted() bool {
 	rows := p.volumes()
 	for _, v := range rows {
-		if v.State == messages.VolumeState_RETIRING || v.State == messages.VolumeState_SEALED && float64(v.LiveBytes) <= 0.7*float64(v.SealedEnd) {
+		if v.State == messages.VolumeState_RETIRING ||
+			v.State == messages.VolumeState_SEALED && float64(v.LiveBytes) <= 0.7*float64(v.SealedEnd) {
 			return false
 		}
 	}
@@ -120,7 +122,9 @@ func TestStory_CompactionGoesOnThroughFailoversWhileClientsWrite(t *testing.T) {
 		p.fill(40, model.TierCritical, kept)
 		p.fill(24, model.TierImportant, kept)
 		retiring := func() bool {
-			return slices.ContainsFunc(slices.Collect(maps.Values(p.volumes())), func(v *messages.VolumeRow) bool { return v.State == messages.VolumeState_RETIRING })
+			return slices.ContainsFunc(slices.Collect(maps.Values(p.volumes())), func(v *messages.VolumeRow) bool {
+				return v.State == messages.VolumeState_RETIRING
+			})
 		}
 		for round := range 3 {
 			p.story.world.RunUntil(retiring, 10*time.Second)
@@ -235,7 +239,9 @@ func TestStory_ACommitThatComesAfterItsVolumeWasRetiredGoesElsewhere(t *testing.
 		}
 		p.answered(40)
 		for i := range 40 {
-			p.send(gatewayPath, &messages.Delete{Header: p.header(), Tenant: clientTenant, Path: fmt.Sprintf("/fill/%d", i)})
+			p.send(gatewayPath, &messages.Delete{
+				Header: p.header(), Tenant: clientTenant, Path: fmt.Sprintf("/fill/%d", i),
+			})
 		}
 		p.answered(40)
 		retired := p.story.world.RunUntil(func() bool {
@@ -271,7 +277,8 @@ func TestStory_CompactionNeverTradesADurableCopyForOneInMemory(t *testing.T) {
 				if ok && row.Extents[0].Volume > 0 && old[row.Extents[0].Volume] == nil {
 					return true
 				}
-				if ok && old[row.Extents[0].Volume].State == messages.VolumeState_OPEN && p.volumes()[row.Extents[0].Volume].LiveBytes > old[row.Extents[0].Volume].LiveBytes {
+				if ok && old[row.Extents[0].Volume].State == messages.VolumeState_OPEN &&
+					p.volumes()[row.Extents[0].Volume].LiveBytes > old[row.Extents[0].Volume].LiveBytes {
 					return true
 				}
 			}

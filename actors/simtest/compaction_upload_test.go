@@ -14,7 +14,9 @@ import (
 // part appends the next part of an upload and waits until it is staged.
 func (p *probe) part(upload, part uint64, body []byte) {
 	p.t.Helper()
-	r := ask[*messages.UploadPartReply](p, gatewayPath, &messages.UploadPart{Header: p.header(), Upload: upload, Part: part, Body: body})
+	r := ask[*messages.UploadPartReply](p, gatewayPath, &messages.UploadPart{
+		Header: p.header(), Upload: upload, Part: part, Body: body,
+	})
 	require.Nil(p.t, r.Error, "%v", r.Error)
 }
 
@@ -29,13 +31,16 @@ func TestStory_UploadsUnderWayAreMovedAlong(t *testing.T) {
 			whole := blob("value of "+path, parts*bytes)
 			p.story.values.add("value of "+path, whole)
 			kept[path] = "value of " + path
-			file := &messages.FileAttributes{Tenant: clientTenant, Path: path, SizeBytes: parts * bytes, Crc32C: crcOf(whole)}
+			file := &messages.FileAttributes{
+				Tenant: clientTenant, Path: path, SizeBytes: parts * bytes, Crc32C: crcOf(whole),
+			}
 			r := ask[*messages.OpenUploadReply](p, gatewayPath, &messages.OpenUpload{Header: p.header(), File: file})
 			require.Nil(t, r.Error)
 			return file, whole, r.Upload
 		}
 		finish := func(file *messages.FileAttributes, id uint64) {
-			done := ask[*messages.PutReply](p, gatewayPath, &messages.FinishUpload{Header: p.header(), Upload: id, File: file})
+			done := ask[*messages.PutReply](p, gatewayPath,
+				&messages.FinishUpload{Header: p.header(), Upload: id, File: file})
 			require.Nil(t, done.Error, "%v", done.Error)
 		}
 		file, whole, id := upload("/models/done")

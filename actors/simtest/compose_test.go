@@ -22,7 +22,9 @@ func TestStory_AFileComposedOfOthersIsWholeOrAbsent(t *testing.T) {
 		master := p.story.master()
 		p.host = p.story.other(master)
 		var whole []byte
-		compose := &messages.ComposeFile{Directory: "/models/parts", File: &messages.FileAttributes{Tenant: clientTenant, Path: "/models/whole"}}
+		compose := &messages.ComposeFile{
+			Directory: "/models/parts", File: &messages.FileAttributes{Tenant: clientTenant, Path: "/models/whole"},
+		}
 		for i := range 4 {
 			name := fmt.Sprint(i)
 			r := p.put("/models/parts/"+name, name, nil)
@@ -45,7 +47,9 @@ func TestStory_AFileComposedOfOthersIsWholeOrAbsent(t *testing.T) {
 			p.story.world.Run(time.Duration(number) * 300 * time.Microsecond)
 			master.turnOff(number%2 == 0)
 		}
-		result := ask[*messages.MutationReply](p, gatewayPath, &messages.Compose{Header: p.header(), Compose: compose, IdempotencyKey: "once"})
+		result := ask[*messages.MutationReply](p, gatewayPath, &messages.Compose{
+			Header: p.header(), Compose: compose, IdempotencyKey: "once",
+		})
 		if result.Error == nil {
 			composed++
 			assert.Equal(t, "whole", p.value("/models/whole"))
@@ -76,7 +80,9 @@ func TestStory_AFileComposedInALostPartOfTheLogIsMadeAgain(t *testing.T) {
 		c.putMany("before", 3)
 		var composed []*messages.ComposeFile
 		for _, dir := range []string{"/models", "/cache"} { // with all copies, and with one
-			compose := &messages.ComposeFile{Directory: dir + "/parts", File: &messages.FileAttributes{Tenant: clientTenant, Path: dir + "/whole"}}
+			compose := &messages.ComposeFile{
+				Directory: dir + "/parts", File: &messages.FileAttributes{Tenant: clientTenant, Path: dir + "/whole"},
+			}
 			var whole []byte
 			for i := range 6 {
 				name := fmt.Sprint(i)
@@ -92,7 +98,8 @@ func TestStory_AFileComposedInALostPartOfTheLogIsMadeAgain(t *testing.T) {
 		c.story.world.Run(time.Second)
 		c.beginLostPeriod()
 		for _, compose := range composed {
-			require.Nil(t, ask[*messages.MutationReply](c.probe, gatewayPath, &messages.Compose{Header: c.header(), Compose: compose}).Error)
+			require.Nil(t, ask[*messages.MutationReply](c.probe, gatewayPath,
+				&messages.Compose{Header: c.header(), Compose: compose}).Error)
 		}
 		c.putMany("last", 5) // what is confirmed behind a change makes it certain
 		c.story.world.Run(time.Second)

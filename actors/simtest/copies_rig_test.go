@@ -28,7 +28,8 @@ type copies struct {
 const testVolume = 900 // no volume of the cluster
 
 func newCopies(t *testing.T, seed uint64) *copies {
-	c := &copies{probe: newClusterProbe(t, seed, 3), term: logconf.MaxTerm + 1} // which the cluster's own does not catch up with
+	// which the cluster's own does not catch up with
+	c := &copies{probe: newClusterProbe(t, seed, 3), term: logconf.MaxTerm + 1}
 	hears := func(path string, hear hearing) {
 		_, err := c.rt.SpawnRoot(path, func() runtime.Actor { return hear })
 		require.NoError(t, err)
@@ -57,7 +58,8 @@ func (h hearing) Receive(ctx *runtime.Context, msg any) { h(ctx, msg) }
 // at speaks to one of the three workers, which obeys this master only.
 func (c *copies) at(i int) *host {
 	c.host = c.story.hosts[i]
-	require.Nil(c.t, ask[*messages.ReportVolumesReply](c.probe, workerPath, &messages.ReportVolumes{Header: c.order()}).Error)
+	require.Nil(c.t,
+		ask[*messages.ReportVolumesReply](c.probe, workerPath, &messages.ReportVolumes{Header: c.order()}).Error)
 	return c.host
 }
 
@@ -83,7 +85,10 @@ func (c *copies) seal(h *host, id uint64, bodies ...int) *sealedCopy {
 	require.NoError(c.t, err)
 	s := &sealedCopy{id: id}
 	for i, size := range bodies {
-		p, err := w.AppendBatch([]volume.Record{{Tenant: "t", Path: "/a", Session: 1, Sequence: uint64(i + 1), Parts: 1, Body: bytes.Repeat([]byte{byte(i + 1)}, size)}}, true)
+		p, err := w.AppendBatch([]volume.Record{
+			{Tenant: "t", Path: "/a", Session: 1, Sequence: uint64(i + 1), Parts: 1,
+				Body: bytes.Repeat([]byte{byte(i + 1)}, size)},
+		}, true)
 		require.NoError(c.t, err)
 		s.placed = append(s.placed, p...)
 	}
@@ -131,7 +136,8 @@ func (c *copies) spoil(h *host, id uint64, at int64) {
 // settleOrder for a copy of s as replicaGen, from other workers.
 func (c *copies) settleOrder(s *sealedCopy, replicaGen uint64, sources ...int) *messages.SettleVolume {
 	m := &messages.SettleVolume{
-		Header: c.order(), Volume: s.id, Tier: 1, Generation: 1, ReplicaGen: replicaGen, SealedEnd: uint64(len(s.bytes)), Digest: s.digest,
+		Header: c.order(), Volume: s.id, Tier: 1, Generation: 1, ReplicaGen: replicaGen,
+		SealedEnd: uint64(len(s.bytes)), Digest: s.digest,
 	}
 	for _, i := range sources {
 		m.Sources = append(m.Sources, string(c.story.hosts[i].name))
@@ -154,7 +160,8 @@ func (c *copies) drop(s *sealedCopy, replicaGen uint64, setAside bool) *messages
 // report of a copy on the host spoken to; nil: there is none.
 func (c *copies) report(id uint64) *messages.VolumeReport {
 	c.t.Helper()
-	r := ask[*messages.ReportVolumesReply](c.probe, workerPath, &messages.ReportVolumes{Header: c.order(), Volumes: []uint64{id}})
+	r := ask[*messages.ReportVolumesReply](c.probe, workerPath,
+		&messages.ReportVolumes{Header: c.order(), Volumes: []uint64{id}})
 	require.Nil(c.t, r.Error)
 	if len(r.Volumes) == 0 {
 		return nil

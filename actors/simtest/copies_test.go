@@ -103,8 +103,12 @@ func TestStory_AnAdoptedCopyIsSafeFromTheDeleteThatNamesTheOldOne(t *testing.T) 
 
 	require.Nil(t, c.drop(s, 7, false).Error)
 	assert.Nil(t, c.report(s.id))
-	e := &messages.Extent{Volume: s.id, Generation: 1, Offset: s.placed[0].Offset, RecordBytes: s.placed[0].RecordBytes, BodyBytes: s.placed[0].BodyBytes, HeaderCrc32C: s.placed[0].HeaderCRC}
-	read := ask[*messages.ReadExtentReply](c.probe, workerPath, &messages.ReadExtent{Header: c.header(), Extent: e, To: 1})
+	e := &messages.Extent{
+		Volume: s.id, Generation: 1, Offset: s.placed[0].Offset, RecordBytes: s.placed[0].RecordBytes,
+		BodyBytes: s.placed[0].BodyBytes, HeaderCrc32C: s.placed[0].HeaderCRC,
+	}
+	read := ask[*messages.ReadExtentReply](c.probe, workerPath,
+		&messages.ReadExtent{Header: c.header(), Extent: e, To: 1})
 	assert.Equal(t, "unavailable", read.Error.GetCode())
 	assert.Contains(t, read.Error.Message, "not on this node")
 	require.Nil(t, c.drop(s, 7, false).Error, "again")
@@ -141,7 +145,8 @@ func TestStory_ACopyWithOtherBytesIsSetAsideWhenThereIsABetterOne(t *testing.T) 
 		assert.Equal(t, bad, c.fileOn(h, "quarantine/volume-900.1/900.vol"))
 		assert.Contains(t, string(c.fileOn(h, "quarantine/volume-900.1/reason.txt")), "other bytes than were sealed")
 		c.requireWhole(s, c.settle(order(0)), 2)
-		assert.Equal(t, []string{"volume-900.1/"}, c.listed(h, "quarantine"), "a copy that is right is not replaced again")
+		assert.Equal(t, []string{"volume-900.1/"}, c.listed(h, "quarantine"),
+			"a copy that is right is not replaced again")
 	}
 }
 
@@ -157,7 +162,8 @@ func TestStory_ASourceThatHasOtherBytesIsPassedOverInTheEnd(t *testing.T) {
 	assert.Equal(t, "corrupt", r.Error.GetCode())
 	assert.Contains(t, r.Error.Message, "n-3")
 	assert.Nil(t, c.report(s.id), "nothing is left of it")
-	require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) > 0 }, 10*time.Second), "the source looks at what it has")
+	require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) > 0 }, 10*time.Second),
+		"the source looks at what it has")
 	assert.Equal(t, "n-3", c.damaged[0].Node)
 	c.at(1)
 	c.requireWhole(s, c.settle(c.settleOrder(s, 7, 2, 0)), 7)
@@ -224,7 +230,9 @@ func TestStory_BytesOfAJobFlowWhenTheMasterAndTheNodeAllowIt(t *testing.T) {
 			return // lost: it is asked again with the same number
 		}
 		granted += m.Bytes
-		ctx.Reply(&messages.BandwidthGranted{Header: messages.ReplyHeader(m.Header), Job: m.Job, Bytes: m.Bytes, Volume: m.Volume})
+		ctx.Reply(&messages.BandwidthGranted{
+			Header: messages.ReplyHeader(m.Header), Job: m.Job, Bytes: m.Bytes, Volume: m.Volume,
+		})
 	}
 	limit := &messages.SettingsChanged{Settings: &messages.Settings{NodeBackgroundBytesPerSecond: 100_000}}
 	c.send(workerPath, limit)
@@ -246,7 +254,9 @@ func TestStory_BytesOfAJobFlowWhenTheMasterAndTheNodeAllowIt(t *testing.T) {
 	assert.GreaterOrEqual(t, c.story.world.Now().Sub(began), 4*time.Second)
 	assert.EqualValues(t, len(s.bytes)-volume.DataStart, granted)
 	assert.Equal(t, c.asked[0].Header.Request, c.asked[1].Header.Request)
-	assert.False(t, slices.ContainsFunc(c.asked, func(m *messages.AskBandwidth) bool { return m.Job != 5 || m.Bytes > 64<<10 || m.Volume != s.id }))
+	assert.False(t, slices.ContainsFunc(c.asked, func(m *messages.AskBandwidth) bool {
+		return m.Job != 5 || m.Bytes > 64<<10 || m.Volume != s.id
+	}))
 	require.Nil(t, c.drop(s, 7, false).Error)
 
 	c.grant = func(ctx *runtime.Context, m *messages.AskBandwidth) {
@@ -271,7 +281,8 @@ func TestStory_AFailingDiskTakesNothingNewUntilItWorksAgain(t *testing.T) {
 	}
 	capacity := func() *messages.CapacityReport {
 		c.story.world.Run(1100 * time.Millisecond)
-		return ask[*messages.ReportVolumesReply](c.probe, workerPath, &messages.ReportVolumes{Header: c.order()}).Capacity
+		return ask[*messages.ReportVolumesReply](c.probe, workerPath,
+			&messages.ReportVolumes{Header: c.order()}).Capacity
 	}
 	for _, s := range all {
 		assert.Empty(t, capacity().Failing)

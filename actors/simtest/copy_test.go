@@ -51,7 +51,9 @@ func (p *probe) bootsCopy(seed uint64) func(runtime.Runtime) error {
 		}
 		opt := actors.DefaultOptions()
 		opt.Tick, opt.HeartbeatInterval = masterHeartbeatInterval/10, heartbeatInterval
-		opt.Worker = &messages.WorkerRow{DiskType: "nvme", Host: "copy", Address: rt.Address(), Version: "sim", Incarnation: rt.Incarnation()}
+		opt.Worker = &messages.WorkerRow{
+			DiskType: "nvme", Host: "copy", Address: rt.Address(), Version: "sim", Incarnation: rt.Incarnation(),
+		}
 		opt.Join = []string{p.story.master().node.Address()}
 		_, err = actors.Start(rt, data, opt)
 		return err
@@ -68,8 +70,10 @@ func TestStory_ACopyOfADataDirectoryDoesNotDisplaceTheOriginal(t *testing.T) {
 		if victim == p.story.master() {
 			victim = p.story.hosts[3]
 		}
-		copied := p.story.world.AddCopy("copy", victim.name, copyDisk(t, victim.node.FS()), victim.node.Incarnation()+1, p.bootsCopy(seed))
-		require.True(t, p.story.world.RunUntil(func() bool { return !copied.Up() }, 10*time.Second), "seed %d: the copy goes on", seed)
+		copied := p.story.world.AddCopy("copy", victim.name, copyDisk(t, victim.node.FS()), victim.node.Incarnation()+1,
+			p.bootsCopy(seed))
+		require.True(t, p.story.world.RunUntil(func() bool { return !copied.Up() }, 10*time.Second),
+			"seed %d: the copy goes on", seed)
 		assert.ErrorContains(t, copied.Halted(), "the data directory was copied", "seed %d", seed)
 		p.story.world.Run(15 * heartbeatInterval)
 		require.True(t, victim.node.Up(), "seed %d: %v", seed, victim.node.Halted())
@@ -105,13 +109,16 @@ func TestStory_AnOldCopyOfADataDirectoryIsRefusedHoweverOftenItIsStarted(t *test
 		for range 6 { // more often than the original was
 			copied.Restart()
 			require.True(t, p.story.world.RunUntil(ends, 10*time.Second), "seed %d: the copy goes on", seed)
-			assert.ErrorContains(t, copied.Halted(), "this directory was refused as a copy or an old backup", "seed %d", seed)
+			assert.ErrorContains(t, copied.Halted(),
+				"this directory was refused as a copy or an old backup", "seed %d", seed)
 		}
 		victim.turnOn()
-		require.True(t, p.story.world.RunUntil(func() bool { return victim.ready }, time.Minute), "the original goes on")
+		require.True(t, p.story.world.RunUntil(func() bool { return victim.ready }, time.Minute),
+			"the original goes on")
 
 		_, err := recovery.AsWorker(recovery.Options{
-			Dirs: []recovery.Dir{{Name: "old", FS: copied.FS(), Node: victim.name}}, Random: randomReader{p.story.random}, Now: p.story.world.Now(), Apply: true, DiscardLog: true,
+			Dirs:   []recovery.Dir{{Name: "old", FS: copied.FS(), Node: victim.name}},
+			Random: randomReader{p.story.random}, Now: p.story.world.Now(), Apply: true, DiscardLog: true,
 		})
 		require.NoError(t, err)
 		data, err := datadir.Open(copied.FS(), randomReader{p.story.random}, true)

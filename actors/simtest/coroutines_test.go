@@ -131,7 +131,8 @@ func (c *coroutines) Ask(ctx context.Context, to *actor.PID, msg messages.Headed
 	c.waiting[header.Request] = func(m proto.Message) { reply = m }
 	defer delete(c.waiting, header.Request)
 	c.System().Root.Send(c.pid, outgoing{to: to, msg: msg})
-	if !c.awaitFor(ctx, time.Duration(header.BudgetMs)*time.Millisecond+time.Second, func() bool { return reply != nil }) {
+	if !c.awaitFor(ctx, time.Duration(header.BudgetMs)*time.Millisecond+time.Second,
+		func() bool { return reply != nil }) {
 		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer to %T", msg)
 	}
 	return reply, nil

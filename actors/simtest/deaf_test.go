@@ -33,7 +33,8 @@ func TestStory_AMasterThatHearsNobodyIsReplacedAsSoonAsADeadOne(t *testing.T) {
 				p.story.world.Heal(old.name, h.name)
 			}
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return old.ready }, time.Minute), "it is one of them again")
+		require.True(t, p.story.world.RunUntil(func() bool { return old.ready }, time.Minute),
+			"it is one of them again")
 		require.Empty(t, p.story.bad)
 		return took
 	}

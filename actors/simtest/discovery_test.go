@@ -19,17 +19,20 @@ import (
 // lone is a host outside the story's cluster: it founds one, or waits for discovery.
 func lone(s *story, name string, discovers bool) *sim.Node {
 	random := randomReader{rand.New(rand.NewPCG(s.params.Seed, uint64(len(name))))}
-	return s.world.AddNode(model.NodeID(name), vfs.NewMemFS(s.params.Seed+uint64(len(name))), 1, func(rt runtime.Runtime) error {
-		data, err := actors.OpenData(rt.FS(), random, discovers)
-		if err != nil {
+	return s.world.AddNode(model.NodeID(name), vfs.NewMemFS(s.params.Seed+uint64(len(name))), 1,
+		func(rt runtime.Runtime) error {
+			data, err := actors.OpenData(rt.FS(), random, discovers)
+			if err != nil {
+				return err
+			}
+			opt := actors.DefaultOptions()
+			opt.Tick, opt.HeartbeatInterval, opt.Discovers = masterHeartbeatInterval/10, heartbeatInterval, discovers
+			opt.Worker = &messages.WorkerRow{
+				DiskType: "nvme", Host: name, Address: name, Version: "sim", Incarnation: rt.Incarnation(),
+			}
+			_, err = actors.Start(rt, data, opt)
 			return err
-		}
-		opt := actors.DefaultOptions()
-		opt.Tick, opt.HeartbeatInterval, opt.Discovers = masterHeartbeatInterval/10, heartbeatInterval, discovers
-		opt.Worker = &messages.WorkerRow{DiskType: "nvme", Host: name, Address: name, Version: "sim", Incarnation: rt.Incarnation()}
-		_, err = actors.Start(rt, data, opt)
-		return err
-	})
+		})
 }
 
 func (p *probe) workers() []string {
@@ -43,8 +46,11 @@ func TestStory_ANodeJoinsWhereDiscoverySawTheCluster(t *testing.T) {
 	p.story.world.Run(5 * time.Second)
 	require.True(t, newcomer.Up(), "without a hint it waits: %v", newcomer.Halted())
 	assert.NotContains(t, p.workers(), "newcomer")
-	actors.Discovered(newcomer.Runtime().(runtime.Host), []string{"nobody", "newcomer", p.story.hosts[1].node.Address()})
-	require.True(t, p.story.world.RunUntil(func() bool { return len(p.workers()) == 4 }, 10*time.Second), "%v", p.workers())
+	actors.Discovered(newcomer.Runtime().(runtime.Host), []string{
+		"nobody", "newcomer", p.story.hosts[1].node.Address(),
+	})
+	require.True(t, p.story.world.RunUntil(func() bool { return len(p.workers()) == 4 }, 10*time.Second),
+		"%v", p.workers())
 	assert.Empty(t, p.story.bad)
 }
 

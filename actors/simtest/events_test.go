@@ -74,7 +74,8 @@ func TestStory_TheHistoryOutlivesTheMaster(t *testing.T) {
 		p := newProbeOf(t, Params{Seed: 2702, Nodes: nodes, Still: true, History: true})
 		hourOn := func(h *host) history.Series {
 			p.host = h
-			return ask[*messages.ReadHistoryReply](p, actors.HistoryPath, &messages.ReadHistory{Header: p.header()}).Points.Hour
+			return ask[*messages.ReadHistoryReply](p, actors.HistoryPath,
+				&messages.ReadHistory{Header: p.header()}).Points.Hour
 		}
 		p.story.world.Run(45 * time.Second)
 		master := p.story.master()

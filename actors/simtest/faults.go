@@ -31,7 +31,9 @@ var faults = []Fault{
 	{"client cut off", false, func(s *story) { s.cutClient() }},
 	{"messages lost and reordered", false, func(s *story) { s.chaos() }},
 	{"master killed", true, func(s *story) { s.crash(s.masterOrAny(), s.world.Rand().IntN(2) == 0) }},
-	{"master paused", true, func(s *story) { s.masterOrAny().node.Pause(s.duration(200*time.Millisecond, 6*time.Second)) }},
+	{"master paused", true, func(s *story) {
+		s.masterOrAny().node.Pause(s.duration(200*time.Millisecond, 6*time.Second))
+	}},
 	{"master cut off", true, func(s *story) { s.cutOff(s.masterOrAny()) }},
 	{"node cut off", true, func(s *story) { s.cutOff(s.anyHost()) }},
 	{"one direction cut", true, func(s *story) { s.cutOneWay() }},
@@ -48,9 +50,12 @@ var faults = []Fault{
 	{"bytes of a copy flipped", true, func(s *story) { s.flip() }},
 	{"log restored from an older state", true, func(s *story) { s.restoreLog() }},
 	{"node upgraded", false, func(s *story) { s.upgradeOne() }},
-	{"disk hangs", false, func(s *story) { s.anyHost().node.HangDisk(s.duration(100*time.Millisecond, 8*time.Second)) }},
+	{"disk hangs", false, func(s *story) {
+		s.anyHost().node.HangDisk(s.duration(100*time.Millisecond, 8*time.Second))
+	}},
 	{"disk is slow", false, func(s *story) {
-		s.anyHost().node.SlowDisk(s.duration(20*time.Millisecond, 400*time.Millisecond), s.duration(time.Second, 12*time.Second))
+		s.anyHost().node.SlowDisk(s.duration(20*time.Millisecond, 400*time.Millisecond),
+			s.duration(time.Second, 12*time.Second))
 	}},
 }
 
@@ -67,7 +72,8 @@ func FaultNames() []string {
 func FaultsNamed(names []string, nodes int) ([]Fault, error) {
 	var out []Fault
 	for _, f := range faults {
-		match := len(names) == 0 || slices.ContainsFunc(names, func(n string) bool { return strings.Contains(f.Name, n) })
+		match := len(names) == 0 ||
+			slices.ContainsFunc(names, func(n string) bool { return strings.Contains(f.Name, n) })
 		if match && (nodes > 1 || !f.many) {
 			out = append(out, f)
 		}
@@ -249,7 +255,9 @@ func (s *story) jumpClock() {
 	if random.IntN(2) == 0 {
 		h = s.anyHost()
 	}
-	by := [...]time.Duration{20 * 365 * 24 * time.Hour, 400 * 24 * time.Hour, 36 * time.Hour, 90 * time.Second}[random.IntN(4)]
+	by := [...]time.Duration{
+		20 * 365 * 24 * time.Hour, 400 * 24 * time.Hour, 36 * time.Hour, 90 * time.Second,
+	}[random.IntN(4)]
 	if random.IntN(3) == 0 {
 		by = -by
 	}

@@ -99,7 +99,8 @@ func (s *story) flip() {
 			if whole < 2 || h == nil || h.gone || !m.Verified || !h.node.Up() || s.lied[row.Id] != "" {
 				continue
 			}
-			name, at := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+int64(s.world.Rand().IntN(int(end-volume.DataStart)))
+			name, at := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+
+				int64(s.world.Rand().IntN(int(end-volume.DataStart)))
 			choices = append(choices, func() {
 				if err := h.node.FS().Damage(name, at); err == nil {
 					s.lied[row.Id] = m.Node // corrupt at most one copy of each volume

@@ -45,7 +45,9 @@ func newForgetfulCluster(t *testing.T, seed uint64) *forgetfulCluster {
 			h.keepUp()
 		}
 	})}
-	require.True(t, c.story.world.RunUntil(func() bool { return c.story.serving() && c.story.master().votes() }, time.Minute), "there are three voters")
+	require.True(t, c.story.world.RunUntil(func() bool {
+		return c.story.serving() && c.story.master().votes()
+	}, time.Minute), "there are three voters")
 	c.master = c.story.master()
 	c.host = c.master
 	for _, h := range c.story.hosts {
@@ -82,7 +84,8 @@ func (c *forgetfulCluster) endLostPeriod() {
 	c.story.watch = newWatched() // what only the master knows begins anew
 	c.lagging.turnOn()
 	c.forgetful.turnOn()
-	require.True(c.t, c.story.world.RunUntil(func() bool { return c.forgetful.ready && c.lagging.ready }, time.Minute), "two of three elect a master: %s", c.story.state())
+	require.True(c.t, c.story.world.RunUntil(func() bool { return c.forgetful.ready && c.lagging.ready }, time.Minute),
+		"two of three elect a master: %s", c.story.state())
 	c.host = c.story.master()
 }
 
@@ -116,7 +119,8 @@ func TestStory_CopiesFromAPeriodThatTheVotersHaveForgottenAreKept(t *testing.T) 
 			c.story.world.Run(2 * patientInterval)
 			c.putMany(fmt.Sprintf("lost/%d", round), 10)
 		}
-		require.Greater(t, c.master.catalog.Cluster().NextVolume, c.known, "volumes were made that the others do not know")
+		require.Greater(t, c.master.catalog.Cluster().NextVolume, c.known,
+			"volumes were made that the others do not know")
 		lost := make(map[string][]byte)
 		for name, content := range c.worker.volumeFiles(t) {
 			id, err := strconv.ParseUint(strings.TrimSuffix(path.Base(name), ".vol"), 10, 64)
@@ -133,7 +137,9 @@ func TestStory_CopiesFromAPeriodThatTheVotersHaveForgottenAreKept(t *testing.T) 
 		c.story.world.Run(3 * time.Minute)
 		now := c.worker.volumeFiles(t)
 		for name, content := range lost {
-			assert.True(t, slices.ContainsFunc(keysOf(now), func(other string) bool { return bytes.HasPrefix(now[other], content) }),
+			assert.True(t, slices.ContainsFunc(keysOf(now), func(other string) bool {
+				return bytes.HasPrefix(now[other], content)
+			}),
 				"%d: %s is gone; there are %v", number, name, keysOf(now))
 		}
 		c.requireThere(before)
@@ -158,16 +164,21 @@ func TestStory_ACopyThatAForgottenPeriodHasMovedIsFoundWhereItIs(t *testing.T) {
 			file := fmt.Sprintf("/cache/%02d", n)
 			require.Nil(t, c.put(file, "value of "+file, nil).Error)
 			files = append(files, file)
-			r := ask[*messages.StatReply](c.probe, gatewayPath, &messages.Stat{Header: c.header(), Tenant: clientTenant, Path: file})
+			r := ask[*messages.StatReply](c.probe, gatewayPath, &messages.Stat{
+				Header: c.header(), Tenant: clientTenant, Path: file,
+			})
 			copies[file] = fmt.Sprintf("volumes/t3/%d.vol", r.Row.Extents[0].Volume)
 		}
 		c.host = c.master
 		c.story.world.Run(time.Second)
 		c.beginLostPeriod()
-		require.Nil(t, ask[*messages.StartJobReply](c.probe, gatewayPath, &messages.DrainWorker{Header: c.header(), Node: string(c.worker.name)}).Error)
+		require.Nil(t, ask[*messages.StartJobReply](c.probe, gatewayPath,
+			&messages.DrainWorker{Header: c.header(), Node: string(c.worker.name)}).Error)
 		require.True(t, c.story.world.RunUntil(func() bool {
 			return !slices.ContainsFunc(c.master.catalog.Volumes(), func(v *messages.VolumeRow) bool {
-				return slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool { return m.Node == string(c.worker.name) })
+				return slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool {
+					return m.Node == string(c.worker.name)
+				})
 			})
 		}, 2*time.Minute))
 		c.story.world.Run(3 * time.Second)

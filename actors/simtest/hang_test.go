@@ -27,7 +27,8 @@ func TestStory_WritesGoOnWhileADiskHangs(t *testing.T) {
 			through := func(h *host, round int) {
 				p.host = h
 				for _, dir := range []string{"/models", "/sessions", "/cache"} {
-					path, value := fmt.Sprintf("%s/%s-%d", dir, h.name, round), fmt.Sprintf("%s %s %d", dir, h.name, round)
+					path, value :=
+						fmt.Sprintf("%s/%s-%d", dir, h.name, round), fmt.Sprintf("%s %s %d", dir, h.name, round)
 					began := p.story.world.Elapsed()
 					reply := p.put(path, value, nil)
 					require.Nil(t, reply.Error, "%s through %s", path, h.name)
@@ -49,7 +50,8 @@ func TestStory_WritesGoOnWhileADiskHangs(t *testing.T) {
 			}
 			assert.Less(t, slowest, 3*time.Second)
 			status := ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
-			assert.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"), "the disk of "+string(hung.name)+" (it has not answered since ")
+			assert.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"),
+				"the disk of "+string(hung.name)+" (it has not answered since ")
 			assert.Equal(t, "degraded", status.State)
 			assert.Greater(t, round, 30, "the disk is left alone while it hangs")
 			p.story.world.Run(hang)
@@ -90,5 +92,6 @@ func TestStory_ALoneDiskThatNeverAnswersIsTheReasonOfTheRefusal(t *testing.T) {
 	reply := p.put("/models/a", "a", nil)
 	require.NotNil(t, reply.Error)
 	assert.Equal(t, string(model.CodeInsufficientReplicas), reply.Error.Code)
-	assert.Contains(t, reply.Error.Message, "no disk takes new content; that of "+string(p.host.name)+": it has not answered since ")
+	assert.Contains(t, reply.Error.Message,
+		"no disk takes new content; that of "+string(p.host.name)+": it has not answered since ")
 }

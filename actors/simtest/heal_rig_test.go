@@ -29,9 +29,10 @@ func (p *probe) large(path, value string, size int) {
 	p.t.Helper()
 	content := blob(value, size)
 	p.story.values.add(value, content)
-	r := ask[*messages.PutReply](p, gatewayPath, &messages.Put{Header: p.header(), Body: content, File: &messages.FileAttributes{
-		Tenant: clientTenant, Path: path, SizeBytes: uint64(size), Crc32C: crcOf(content),
-	}})
+	r := ask[*messages.PutReply](p, gatewayPath, &messages.Put{Header: p.header(), Body: content,
+		File: &messages.FileAttributes{
+			Tenant: clientTenant, Path: path, SizeBytes: uint64(size), Crc32C: crcOf(content),
+		}})
 	require.Nil(p.t, r.Error, "%s", path)
 }
 

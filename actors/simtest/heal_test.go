@@ -20,7 +20,8 @@ func TestStory_APlacementIsExplainedAsAWorkerSeesItAndACopySaysWhyItCame(t *test
 	victim := p.other()
 	at := p.story.master()
 	explain := func(from string) *messages.ExplainPlacementReply {
-		return ask[*messages.ExplainPlacementReply](p, gatewayPath, &messages.ExplainPlacement{Header: p.header(), Tier: 1, From: from})
+		return ask[*messages.ExplainPlacementReply](p, gatewayPath,
+			&messages.ExplainPlacement{Header: p.header(), Tier: 1, From: from})
 	}
 	r := explain(string(at.name))
 	require.Nil(t, r.Error)
@@ -34,7 +35,9 @@ func TestStory_APlacementIsExplainedAsAWorkerSeesItAndACopySaysWhyItCame(t *test
 	assert.EqualValues(t, model.CodeNotFound, explain("nobody").Error.GetCode())
 	victim.gone = true
 	victim.node.Crash(true)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.story.master() != nil && p.stateOf(victim) >= messages.WorkerState_UNREACHABLE }, time.Minute))
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return p.story.master() != nil && p.stateOf(victim) >= messages.WorkerState_UNREACHABLE
+	}, time.Minute))
 	p.wholeAgain("after the repair")
 	later := 0
 	for _, row := range p.catalogRows() {
@@ -62,7 +65,8 @@ func TestStory_WhatADeadWorkerHeldIsCopiedAtFiveMissedAndEvacuatedAtTen(t *testi
 	}
 	require.True(t, p.story.world.RunUntil(func() bool { return p.story.master() != nil && added() }, time.Minute))
 	// Heartbeats are so short here that the steps of a job may come after the tenth missed one.
-	assert.GreaterOrEqual(t, p.stateOf(victim), messages.WorkerState_UNREACHABLE, "copies are made from five missed heartbeats on")
+	assert.GreaterOrEqual(t, p.stateOf(victim), messages.WorkerState_UNREACHABLE,
+		"copies are made from five missed heartbeats on")
 	p.wholeAgain("after the repair")
 	assert.Equal(t, messages.WorkerState_DECOMMISSIONED, p.stateOf(victim))
 	for _, row := range p.catalogRows() {
@@ -72,7 +76,9 @@ func TestStory_WhatADeadWorkerHeldIsCopiedAtFiveMissedAndEvacuatedAtTen(t *testi
 	}
 	require.True(t, p.story.world.RunUntil(func() bool {
 		jobs := append(p.jobs(messages.JobKind_REPAIR), p.jobs(messages.JobKind_EVACUATION)...)
-		return len(jobs) > 0 && !slices.ContainsFunc(jobs, func(j *messages.JobRow) bool { return j.State != messages.JobState_DONE })
+		return len(jobs) > 0 && !slices.ContainsFunc(jobs, func(j *messages.JobRow) bool {
+			return j.State != messages.JobState_DONE
+		})
 	}, time.Minute), "%v", p.jobs(messages.JobKind_REPAIR))
 	assert.NotEmpty(t, p.jobs(messages.JobKind_REPAIR))
 }
@@ -102,7 +108,8 @@ func TestStory_AJobCountsWhatItCopiedAndNotWhatTurnedOutNeedless(t *testing.T) {
 	require.Equal(t, messages.JobState_RUNNING, before.State)
 	require.Greater(t, before.TotalBytes, before.DoneBytes)
 	victim.turnOn()
-	require.True(t, p.story.world.RunUntil(func() bool { return evacuation().State == messages.JobState_DONE }, time.Minute))
+	require.True(t,
+		p.story.world.RunUntil(func() bool { return evacuation().State == messages.JobState_DONE }, time.Minute))
 	assert.Equal(t, before.DoneBytes, evacuation().DoneBytes)
 	assert.Equal(t, evacuation().DoneBytes, evacuation().TotalBytes)
 	assert.Equal(t, evacuation().DoneItems, evacuation().TotalItems)
@@ -115,7 +122,9 @@ func TestStory_AWorkerThatReturnsIsNotCopiedToAnew(t *testing.T) {
 	held := p.holds(victim)
 	require.NotEmpty(t, held)
 	victim.turnOff(false)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.story.master() != nil && p.stateOf(victim) == messages.WorkerState_DEGRADED }, time.Minute))
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return p.story.master() != nil && p.stateOf(victim) == messages.WorkerState_DEGRADED
+	}, time.Minute))
 	copied := 0
 	p.story.watchCopied(func(bytes int) { copied += bytes })
 	victim.turnOn()
@@ -130,20 +139,25 @@ func TestStory_AWorkerThatReturnsIsNotCopiedToAnew(t *testing.T) {
 func TestStory_ADrainedWorkerIsEmptyInTheEndAndGetsNothingNew(t *testing.T) {
 	p := filled(t, 1003, 5)
 	victim := p.other()
-	r := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(victim.name), DryRun: true})
+	r := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{
+		Header: p.header(), Node: string(victim.name), DryRun: true,
+	})
 	require.Nil(t, r.Error)
 	assert.NotEmpty(t, r.Plan)
 	assert.Empty(t, p.jobs(messages.JobKind_DRAIN), "a dry run changes nothing")
-	r = ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(victim.name)})
+	r = ask[*messages.StartJobReply](p, gatewayPath,
+		&messages.DrainWorker{Header: p.header(), Node: string(victim.name)})
 	require.Nil(t, r.Error)
 	require.NotNil(t, r.Job)
 	empty := func() bool {
-		if n := len(p.jobs(messages.JobKind_DRAIN)); n == 0 || p.jobs(messages.JobKind_DRAIN)[n-1].State != messages.JobState_DONE {
+		if n := len(p.jobs(messages.JobKind_DRAIN)); n == 0 ||
+			p.jobs(messages.JobKind_DRAIN)[n-1].State != messages.JobState_DONE {
 			return false
 		}
 		return len(victim.data.Volumes.States()) == 0
 	}
-	require.True(t, p.story.world.RunUntil(empty, 5*time.Minute), "%v %v", p.jobs(messages.JobKind_DRAIN), victim.data.Volumes.States())
+	require.True(t, p.story.world.RunUntil(empty, 5*time.Minute), "%v %v", p.jobs(messages.JobKind_DRAIN),
+		victim.data.Volumes.States())
 	for n := range 10 {
 		p.large(fmt.Sprintf("/models/after-%d", n), fmt.Sprint("later ", n), 4000)
 	}
@@ -162,7 +176,8 @@ func TestStory_ABadCopyIsFoundByAScrubAndReplacedFromAGoodOne(t *testing.T) {
 	}
 	require.NotNil(t, row)
 	liar := p.story.hostOf(row.Members[0].Node)
-	require.NoError(t, liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+2000))
+	require.NoError(t,
+		liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+2000))
 	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.StartScrub{Header: p.header()}).Error)
 	seen := false
 	require.True(t, p.story.world.RunUntil(func() bool {
@@ -193,13 +208,15 @@ func TestStory_ABadRecordOfAnOpenVolumeIsFoundByAScrubAndMended(t *testing.T) {
 	}
 	var row *messages.VolumeRow
 	for _, v := range p.catalogRows() {
-		if v.State == messages.VolumeState_OPEN && v.Tier == uint32(model.TierCritical) && v.CommittedEnd > 3000 && len(v.Members) == 3 {
+		if v.State == messages.VolumeState_OPEN && v.Tier == uint32(model.TierCritical) && v.CommittedEnd > 3000 &&
+			len(v.Members) == 3 {
 			row = v
 		}
 	}
 	require.NotNil(t, row)
 	liar := p.story.hostOf(row.Members[0].Node)
-	require.NoError(t, liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+1500))
+	require.NoError(t,
+		liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+1500))
 	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.StartScrub{Header: p.header()}).Error)
 	require.True(t, p.story.world.RunUntil(func() bool {
 		m := p.story.master()
@@ -222,16 +239,21 @@ func TestStory_ABadRecordOfAnOpenVolumeIsFoundByAScrubAndMended(t *testing.T) {
 func TestStory_APausedJobCopiesNothingAndACancelledOneTakesBackWhatItBegan(t *testing.T) {
 	p := filled(t, 1005, 5)
 	victim := p.other()
-	r := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(victim.name)})
+	r := ask[*messages.StartJobReply](p, gatewayPath,
+		&messages.DrainWorker{Header: p.header(), Node: string(victim.name)})
 	require.NotNil(t, r.Job, "%v", r.Error)
 	id := r.Job.Row.Id
-	l := ask[*messages.ListJobsReply](p, gatewayPath, &messages.ChangeJob{Header: p.header(), Id: id, To: messages.JobState_PAUSED})
+	l := ask[*messages.ListJobsReply](p, gatewayPath, &messages.ChangeJob{
+		Header: p.header(), Id: id, To: messages.JobState_PAUSED,
+	})
 	require.Nil(t, l.Error)
 	p.story.world.Run(3 * time.Second) // what was under way
 	waiting := p.bringing(id)
 	p.story.world.Run(20 * time.Second)
 	assert.Equal(t, waiting, p.bringing(id), "what it has begun waits, and it begins nothing")
-	l = ask[*messages.ListJobsReply](p, gatewayPath, &messages.ChangeJob{Header: p.header(), Id: id, To: messages.JobState_CANCELLED})
+	l = ask[*messages.ListJobsReply](p, gatewayPath, &messages.ChangeJob{
+		Header: p.header(), Id: id, To: messages.JobState_CANCELLED,
+	})
 	require.Nil(t, l.Error)
 	p.wholeAgain("after the cancellation")
 	assert.NotEmpty(t, p.holds(victim))
@@ -269,7 +291,8 @@ func TestStory_ARebalanceEvensTheDisksOut(t *testing.T) {
 		planned += plan.PlanItems
 		p.readBack()
 	}
-	assert.LessOrEqual(t, moved, planned+planned/4, "copies are moved to and fro: the free space that workers have told does not show yet what has been moved")
+	assert.LessOrEqual(t, moved, planned+planned/4,
+		"copies are moved to and fro: the free space that workers have told does not show yet what has been moved")
 }
 
 func TestStory_ACopyThatWentBadWhileItsVolumeWasOpenIsNoVoiceWhenItIsSealed(t *testing.T) {
@@ -282,14 +305,18 @@ func TestStory_ACopyThatWentBadWhileItsVolumeWasOpenIsNoVoiceWhenItIsSealed(t *t
 		}
 		var row *messages.VolumeRow
 		for _, v := range p.catalogRows() {
-			if v.State == messages.VolumeState_OPEN && v.Tier == uint32(model.TierCritical) && v.CommittedEnd > 3000 && len(v.Members) == 3 {
+			if v.State == messages.VolumeState_OPEN && v.Tier == uint32(model.TierCritical) && v.CommittedEnd > 3000 &&
+				len(v.Members) == 3 {
 				row = v
 			}
 		}
 		require.NotNil(t, row)
 		bad := p.story.hostOf(row.Members[liar].Node)
-		require.NoError(t, bad.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+1500))
-		require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: row.Members[(liar+1)%3].Node}).Error)
+		require.NoError(t,
+			bad.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+1500))
+		require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{
+			Header: p.header(), Node: row.Members[(liar+1)%3].Node,
+		}).Error)
 		require.True(t, p.story.world.RunUntil(func() bool {
 			m := p.story.master()
 			if m == nil || m.catalog == nil {

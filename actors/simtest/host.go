@@ -109,8 +109,8 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) { h.catalog, h.conf = c, conf }
 	opt.License = signed.DevelopmentSet(h.story.level(), h.story.world.Now())
 	opt.Worker = &messages.WorkerRow{
-		DiskType: diskTypes[h.number%len(diskTypes)], Host: fmt.Sprintf("host-%d", h.number), Rack: fmt.Sprintf("rack-%d", h.number%2),
-		Address: rt.Address(), Version: "sim", Incarnation: incarnationOf(rt),
+		DiskType: diskTypes[h.number%len(diskTypes)], Host: fmt.Sprintf("host-%d", h.number),
+		Rack: fmt.Sprintf("rack-%d", h.number%2), Address: rt.Address(), Version: "sim", Incarnation: incarnationOf(rt),
 	}
 	if h.story.params.Nodes >= 7 { // two nodes on each machine, in two datacenters
 		opt.Worker.Host, opt.Worker.Dc = fmt.Sprintf("host-%d", (h.number+1)/2), fmt.Sprintf("dc-%d", (h.number+1)/2%2)
@@ -125,8 +125,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.older {
 		opt.Knows = 1
 	}
-	opt.CapacityBytes = uint64(2+2*(h.number%3)) << 20                // disks of three sizes
-	opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1 // the disks of a run are never that full by themselves
+	opt.CapacityBytes = uint64(2+2*(h.number%3)) << 20 // disks of three sizes
+	// the disks of a run are never that full by themselves
+	opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1
 	if h.story.limited {
 		opt.Settings.BackgroundBytesPerSecond = backgroundLimit
 	}

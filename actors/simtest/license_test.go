@@ -35,7 +35,9 @@ func newLoneProbe(t *testing.T, params Params) *probe {
 func (p *probe) install(level license.Level, valid time.Duration) *messages.InstallLicenseReply {
 	p.t.Helper()
 	now := p.story.world.Now()
-	text, err := signed.Issue(signed.Licence{ID: "l-" + string(level), Customer: "a story", Level: level, Issued: now, Expires: now.Add(valid)}, signed.DevelopmentKey())
+	text, err := signed.Issue(signed.Licence{
+		ID: "l-" + string(level), Customer: "a story", Level: level, Issued: now, Expires: now.Add(valid),
+	}, signed.DevelopmentKey())
 	require.NoError(p.t, err)
 	return ask[*messages.InstallLicenseReply](p, gatewayPath, &messages.InstallLicense{Header: p.header(), Text: text})
 }
@@ -83,7 +85,8 @@ func TestStory_EachLevelTakesInItsNumberOfWorkersAndGivesDataItsCopies(t *testin
 
 	require.Nil(t, p.install(license.Professional, 365*24*time.Hour).Error)
 	require.True(t, p.story.world.RunUntil(p.in(third), time.Minute), "%s", p.story.state())
-	require.True(t, p.story.world.RunUntil(func() bool { return p.story.formed(3) }, time.Minute), "three vote: %s", p.story.state())
+	require.True(t, p.story.world.RunUntil(func() bool { return p.story.formed(3) }, time.Minute), "three vote: %s",
+		p.story.state())
 	p.host = p.story.master()
 	require.Nil(t, p.asked("/x", model.TierCritical).Error)
 	require.True(t, p.story.world.RunUntil(func() bool { return p.copiesOf(model.TierCritical) == 3 }, 5*time.Minute),
@@ -140,13 +143,16 @@ func TestStory_ALicenceThatEndsDuringAFailoverStopsNoReadDeleteRepairOrDrain(t *
 	assert.Equal(t, "license_denied", p.asked("/new", model.TierCritical).GetError().GetCode())
 	require.Nil(t, p.put("/models/new", "by its path", nil).Error)
 	p.readBack()
-	gone := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{Header: p.header(), Tenant: clientTenant, Path: "/models/new"})
+	gone := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
+		Header: p.header(), Tenant: clientTenant, Path: "/models/new",
+	})
 	require.Nil(t, gone.Error)
 	denied := ask[*messages.StartJobReply](p, gatewayPath, &messages.StartRebalance{Header: p.header()})
 	assert.Equal(t, "auto_rebalancing", denied.GetError().GetDetails()["feature"])
 
 	leaves := p.other()
-	r := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(leaves.name)})
+	r := ask[*messages.StartJobReply](p, gatewayPath,
+		&messages.DrainWorker{Header: p.header(), Node: string(leaves.name)})
 	require.Nil(t, r.Error)
 	require.True(t, p.story.world.RunUntil(func() bool {
 		return p.stateOf(old) == messages.WorkerState_DECOMMISSIONED && len(leaves.data.Volumes.States()) == 0

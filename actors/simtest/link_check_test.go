@@ -54,7 +54,9 @@ func (s *site) expect(before time.Duration, why string) {
 }
 
 func (n *siteNode) list(prefix string) ([]*messages.ListedFile, error) {
-	page, err := n.edge.List(n.ctx, &messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: clientTenant, Prefix: prefix})
+	page, err := n.edge.List(n.ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: clientTenant, Prefix: prefix,
+	})
 	require.Empty(n.site.both.t, page.GetNext())
 	return page.GetFiles(), err
 }
@@ -148,7 +150,8 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 	w.inSync()
 	files, tiers := w.a.contents(linkedDir)
 	others, otherTiers := w.b.contents(linkedDir)
-	require.True(w.t, slices.Equal(files, others) && slices.Equal(tiers, otherTiers), "the sites differ:\n%v\n%v", files, others)
+	require.True(w.t, slices.Equal(files, others) && slices.Equal(tiers, otherTiers), "the sites differ:\n%v\n%v",
+		files, others)
 	w.world.Run(time.Second) // a lane may still be sending what another one has sent
 	work := w.wan.work
 	w.world.Run(link.ReportEvery)
@@ -170,7 +173,8 @@ func (w *twoSites) checkKept(kept []*edit) {
 			return o != nil && o.path == e.path && o.body != nil && bytes.Equal(o.body, e.body)
 		}
 		replaces := func(o *edit) bool { return !o.refused && same(o.replaced) && !same(o) }
-		if e.ackedAt != 0 && e.body != nil && !slices.ContainsFunc(kept, same) && !slices.ContainsFunc(w.edits, replaces) {
+		if e.ackedAt != 0 && e.body != nil && !slices.ContainsFunc(kept, same) &&
+			!slices.ContainsFunc(w.edits, replaces) {
 			w.a.violate("%v is lost: it is not current, was not knowingly replaced, and is not among the conflicts", e)
 		}
 	}

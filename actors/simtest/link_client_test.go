@@ -30,13 +30,17 @@ func (e *edit) String() string {
 	if e.body == nil {
 		what = "deletion"
 	}
-	return fmt.Sprintf("the %s of %s in %s (%s, %d bytes, acknowledged at %v)", what, e.path, e.site.name, e.label, len(e.body), e.ackedAt)
+	return fmt.Sprintf("the %s of %s in %s (%s, %d bytes, acknowledged at %v)", what, e.path, e.site.name, e.label,
+		len(e.body), e.ackedAt)
 }
 
 // newEdit records an edit. It knows the file that it replaces, and what its site has acknowledged for the path.
 func (s *site) newEdit(path string, body []byte, replaced *edit) *edit {
 	w := s.both
-	e := &edit{site: s, path: path, label: fmt.Sprint("edit/", len(w.edits)), body: body, replaced: replaced, knew: map[*edit]bool{}}
+	e := &edit{
+		site: s, path: path, label: fmt.Sprint("edit/", len(w.edits)), body: body, replaced: replaced,
+		knew: map[*edit]bool{},
+	}
 	for _, old := range w.edits {
 		if old == replaced || old.path == path && old.site == s && old.ackedAt != 0 {
 			e.knew[old] = true
@@ -165,7 +169,9 @@ func (n *siteNode) changeAny() error {
 		return w.paths[len(w.paths)-1]
 	}
 	recent := func() string { return w.paths[max(0, len(w.paths)-1-random.IntN(6))] }
-	sizes := [...]int{0, smallBytes, smallBytes, smallBytes, smallBytes, smallBytes, pieceBytes, largeBytes, largeBytes, hugeBytes}
+	sizes := [...]int{
+		0, smallBytes, smallBytes, smallBytes, smallBytes, smallBytes, pieceBytes, largeBytes, largeBytes, hugeBytes,
+	}
 	name, do := fmt.Sprint("shared/", random.IntN(5)), writing(sizes[random.IntN(len(sizes))])
 	switch draw := random.IntN(12); {
 	case draw < 2 || len(w.paths) == 0:

@@ -80,7 +80,9 @@ func newTwoSites(t *testing.T, p linkParams) *twoSites {
 	w := &twoSites{t: t, params: p, a: &site{name: "a"}, b: &site{name: "b"}, wan: wan{delay: 20 * time.Millisecond}}
 	for i, s := range w.sites() {
 		nodes := max(1, p.nodes[i])
-		s.story = newStory(Params{Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(), ArchiveEvery: time.Second})
+		s.story = newStory(Params{
+			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(), ArchiveEvery: time.Second,
+		})
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.booted, s.limited = s.name+"-", 1000*i, s.boot, false
 		s.both, s.other, s.nodes, s.due = w, w.sites()[1-i], map[*host]*siteNode{}, map[*edit]string{}
@@ -106,8 +108,9 @@ func (s *site) boot(h *host, rt runtime.Runtime) error {
 	n := &siteNode{coroutines: c, site: s, ctx: timeless{context.Background()}}
 	// Without Node the edge reads local copies through the worker, too, and not on a goroutine with a real timer.
 	n.edge = edge.New(edge.Config{
-		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20, StepTimeout: 5 * time.Second,
-		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, actors.WorkerPath) },
+		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
+		StepTimeout: 5 * time.Second,
+		Worker:      func(node model.NodeID) *actor.PID { return rt.Peer(node, actors.WorkerPath) },
 	})
 	n.links = links.New(links.Config{
 		Cluster: n.edge, Env: c, Log: rt.Log(), PieceBytes: pieceBytes,
@@ -160,7 +163,9 @@ func (w *twoSites) until(what string, holds func() bool) {
 func (w *twoSites) addLink() {
 	w.a.must(func(n *siteNode) error {
 		_, err := n.links.Add(n.ctx, &messages.LinkRow{
-			Scope: &messages.LinkScope{Name: linkName, Tenant: clientTenant, Prefixes: []string{linkedDir}, TwoWay: w.params.twoWay},
+			Scope: &messages.LinkScope{
+				Name: linkName, Tenant: clientTenant, Prefixes: []string{linkedDir}, TwoWay: w.params.twoWay,
+			},
 			Terms: &messages.LinkTerms{Settings: &messages.LinkSettings{BytesPerSecond: w.params.limit}},
 			Dial:  &messages.LinkDial{Endpoints: []string{"https://b"}},
 		})
@@ -199,7 +204,9 @@ func (s *site) moment(unixMs int64) time.Duration {
 
 // setQuota limits the tenant; 0 removes the limit.
 func (n *siteNode) setQuota(bytes int64) error {
-	change := &messages.ChangeQuota{Header: &messages.Header{BudgetMs: 30_000}, Tenant: clientTenant, LimitBytes: bytes, Remove: bytes == 0}
+	change := &messages.ChangeQuota{
+		Header: &messages.Header{BudgetMs: 30_000}, Tenant: clientTenant, LimitBytes: bytes, Remove: bytes == 0,
+	}
 	_, err := n.Ask(n.ctx, n.Local(gatewayPath), change)
 	return err
 }

@@ -119,7 +119,8 @@ func TestLinkSeeds(t *testing.T) {
 			t.Logf("replay with: make sim-links SEED=%d LINK_SEEDS=1", seed)
 			w := playLink(t, seed)
 			if seed%4 == 2 {
-				require.Equal(t, w.world.TraceHash(), playLink(t, seed).world.TraceHash(), "the same seed gave two traces")
+				require.Equal(t, w.world.TraceHash(), playLink(t, seed).world.TraceHash(),
+					"the same seed gave two traces")
 			}
 			for name, k := range w.a.fired {
 				fired[name] += k
@@ -128,7 +129,9 @@ func TestLinkSeeds(t *testing.T) {
 	}
 	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
 	if n >= 100 {
-		for _, what := range []string{"conflict", "switched", "promoted", "volume dropped", "answer lost", "call arrives twice"} {
+		for _, what := range []string{
+			"conflict", "switched", "promoted", "volume dropped", "answer lost", "call arrives twice",
+		} {
 			assert.NotZero(t, fired[what], "never seen: %s", what)
 		}
 	}

@@ -40,7 +40,10 @@ func TestStory_ClientsNoticeNothingWhenTheMastersLogIsRestoredBesideAStandby(t *
 	require.NoError(t, err)
 	fired := 0
 	for seed := range uint64(12) {
-		out := Run(Params{Seed: 2100 + seed, Nodes: 2, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 40, Horizon: 12 * time.Second, Faults: restored, FaultCount: 4})
+		out := Run(Params{
+			Seed: 2100 + seed, Nodes: 2, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 40,
+			Horizon: 12 * time.Second, Faults: restored, FaultCount: 4,
+		})
 		require.Empty(t, out.Violations, "seed %d", seed)
 		fired += out.Fired["log put back"]
 	}

@@ -42,7 +42,8 @@ func TestStory_LongPathsSurviveCompactionAndRecovery(t *testing.T) {
 		p.fill(40, model.TierCritical, kept)
 		p.story.world.Run(2 * time.Second)
 	}
-	require.True(t, p.story.world.RunUntil(func() bool { return p.volumes()[first] == nil && p.compacted() }, time.Minute))
+	require.True(t,
+		p.story.world.RunUntil(func() bool { return p.volumes()[first] == nil && p.compacted() }, time.Minute))
 	p.checkKept(kept)
 
 	p.journaled()

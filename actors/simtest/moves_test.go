@@ -23,9 +23,10 @@ func TestStory_AClusterHasAMasterAgainAfterItsNodesCameBackWithOtherAddresses(t 
 		{what: "the other two of three", nodes: 3, moved: []int{1, 2}},
 		{what: "two swap", nodes: 3, moved: []int{0, 2}, swap: true},
 		{what: "all change places", nodes: 5, moved: []int{0, 1, 2, 3, 4}, swap: true},
-		{what: "voters and workers, who know one node that runs on", nodes: 7, moved: []int{0, 1, 2, 3, 4, 5}, join: func(s *story, _ *host) []string {
-			return []string{s.hosts[6].node.Address()}
-		}},
+		{what: "voters and workers, who know one node that runs on", nodes: 7, moved: []int{0, 1, 2, 3, 4, 5},
+			join: func(s *story, _ *host) []string {
+				return []string{s.hosts[6].node.Address()}
+			}},
 		{what: "all know one name", nodes: 5, moved: []int{0, 1, 2, 3, 4}, join: func(s *story, _ *host) []string {
 			return []string{sim.NameOf(s.hosts[2].name)}
 		}},

@@ -75,7 +75,9 @@ func TestStory_ANodeThatIsCutOffTakesNothingItKnewForTheTruth(t *testing.T) {
 	require.True(t, p.story.world.RunUntil(func() bool { return !cutOff.ready }, 10*time.Second))
 	p.host = master
 	require.Nil(t, p.put("/models/new", "new", nil).Error)
-	require.Nil(t, ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{Header: p.header(), Tenant: clientTenant, Path: "/models/old"}).Error)
+	require.Nil(t, ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
+		Header: p.header(), Tenant: clientTenant, Path: "/models/old",
+	}).Error)
 
 	p.host = cutOff
 	stat := func(path string, checked bool) *messages.Stat {

@@ -68,7 +68,8 @@ func members(r *messages.PutReply) (nodes []string) {
 
 func (p *probe) explain(tier uint32) *messages.ExplainPlacementReply {
 	p.t.Helper()
-	r := ask[*messages.ExplainPlacementReply](p, gatewayPath, &messages.ExplainPlacement{Header: p.header(), Tier: tier, Bytes: 100})
+	r := ask[*messages.ExplainPlacementReply](p, gatewayPath,
+		&messages.ExplainPlacement{Header: p.header(), Tier: tier, Bytes: 100})
 	require.Nil(p.t, r.Error)
 	return r
 }
@@ -81,9 +82,11 @@ func (p *probe) checkPlacement(when string) {
 	for tier := uint32(1); tier <= 3; tier++ {
 		for n := range 4 {
 			said := p.explain(tier)
-			r := p.put(fmt.Sprintf("%s%s %d", tierDirs[tier], when, n), fmt.Sprintf("value %d %s %d", tier, when, n), nil)
+			r := p.put(fmt.Sprintf("%s%s %d", tierDirs[tier], when, n),
+				fmt.Sprintf("value %d %s %d", tier, when, n), nil)
 			require.Nil(p.t, r.Error, when)
-			require.Equal(p.t, said.Chosen, members(r), "%s, tier %d, write %d: explain named other workers", when, tier, n)
+			require.Equal(p.t, said.Chosen, members(r),
+				"%s, tier %d, write %d: explain named other workers", when, tier, n)
 		}
 	}
 }
@@ -124,7 +127,8 @@ func TestStory_RebuildableFilesGoToTheHardDiskAsSoonAsThereIsOne(t *testing.T) {
 	for n := range 10 {
 		value := fmt.Sprintf("value %d", n)
 		assert.Equal(t, []string{disk}, members(p.put("/cache/"+value, value, nil)))
-		assert.NotEqual(t, disk, members(p.put("/sessions/"+value, value, nil))[0], "the primary of important files is an SSD")
+		assert.NotEqual(t, disk, members(p.put("/sessions/"+value, value, nil))[0],
+			"the primary of important files is an SSD")
 	}
 	p.checkPlacement("at the end")
 }

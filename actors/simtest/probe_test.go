@@ -73,7 +73,8 @@ func newProbeWith(t *testing.T, params Params, boot func(*probe)) *probe {
 	pid, err := p.rt.SpawnRoot("listener", func() runtime.Actor { return &listener{probe: p} })
 	require.NoError(t, err)
 	p.pid = pid
-	require.True(t, s.world.RunUntil(func() bool { return s.serving() && (nodes == 1 || s.formed(nodes)) }, 2*time.Minute), "the cluster does not serve: %s", s.state())
+	require.True(t, s.world.RunUntil(func() bool { return s.serving() && (nodes == 1 || s.formed(nodes)) },
+		2*time.Minute), "the cluster does not serve: %s", s.state())
 	// The voters' followers hear of the newest change with the next heartbeat.
 	s.world.Run(3 * masterHeartbeatInterval)
 	return p
@@ -91,7 +92,8 @@ func (p *probe) inside() *probe {
 
 func (p *probe) waitReady() {
 	p.t.Helper()
-	require.True(p.t, p.story.world.RunUntil(func() bool { return p.host.ready && p.host.node.Up() }, time.Minute), "the node does not serve: %s", p.story.state())
+	require.True(p.t, p.story.world.RunUntil(func() bool { return p.host.ready && p.host.node.Up() }, time.Minute),
+		"the node does not serve: %s", p.story.state())
 }
 
 // send puts a request on its way to a path of the node.
@@ -129,9 +131,10 @@ func (p *probe) put(path, value string, cond *messages.Conditions) *messages.Put
 	p.t.Helper()
 	content := blob(value, 100)
 	p.story.values.add(value, content)
-	return ask[*messages.PutReply](p, gatewayPath, &messages.Put{Header: p.header(), Body: content, File: &messages.FileAttributes{
-		Tenant: clientTenant, Path: path, SizeBytes: 100, Crc32C: crcOf(content), Conditions: cond,
-	}})
+	return ask[*messages.PutReply](p, gatewayPath, &messages.Put{Header: p.header(), Body: content,
+		File: &messages.FileAttributes{
+			Tenant: clientTenant, Path: path, SizeBytes: 100, Crc32C: crcOf(content), Conditions: cond,
+		}})
 }
 
 // value reads which value a path holds; empty when there is none. Its bytes are

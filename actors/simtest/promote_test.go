@@ -30,7 +30,8 @@ func TestStory_AMasterThatAnOperatorPromotedStaysItThoughOthersAreBetter(t *test
 	p.host = p.story.hosts[0]
 
 	before := p.story.world.Now()
-	r := ask[*messages.PromoteWorkerReply](p, gatewayPath, &messages.PromoteWorker{Header: p.header(), Node: string(worst.name)})
+	r := ask[*messages.PromoteWorkerReply](p, gatewayPath,
+		&messages.PromoteWorker{Header: p.header(), Node: string(worst.name)})
 	require.Nil(t, r.Error)
 	assert.False(t, r.Already)
 	require.True(t, p.story.world.RunUntil(masterIs(worst), time.Minute))
@@ -46,7 +47,8 @@ func TestStory_AMasterThatAnOperatorPromotedStaysItThoughOthersAreBetter(t *test
 
 	p.story.world.Run(60 * heartbeatInterval)
 	assert.Equal(t, worst.name, p.story.master().name, "sixty heartbeats later")
-	again := ask[*messages.PromoteWorkerReply](p, gatewayPath, &messages.PromoteWorker{Header: p.header(), Node: string(worst.name)})
+	again := ask[*messages.PromoteWorkerReply](p, gatewayPath,
+		&messages.PromoteWorker{Header: p.header(), Node: string(worst.name)})
 	require.Nil(t, again.Error)
 	assert.True(t, again.Already)
 
@@ -64,7 +66,10 @@ func TestStory_AMasterThatAnOperatorPromotedStaysItThoughOthersAreBetter(t *test
 // heartbeats were missed before its second was due.
 func TestStory_AWorkerThatIsSetToAnotherIntervalBeatsAsOftenAsTheMasterWants(t *testing.T) {
 	p := newClusterProbe(t, 23, 3)
-	h := &host{story: p.story, number: 4, name: "n-4", tune: func(opt *actors.Options) { opt.HeartbeatInterval = 100 * heartbeatInterval }}
+	h := &host{
+		story: p.story, number: 4, name: "n-4",
+		tune: func(opt *actors.Options) { opt.HeartbeatInterval = 100 * heartbeatInterval },
+	}
 	p.story.hosts = append(p.story.hosts, h)
 	h.node = p.story.world.AddNode(h.name, vfs.NewMemFS(4), 1, h.boot)
 	require.True(t, p.story.world.RunUntil(func() bool { return h.ready }, time.Minute))

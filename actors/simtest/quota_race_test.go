@@ -91,7 +91,10 @@ func (r *racer) send(ctx *runtime.Context) {
 		}
 		msg = &messages.OpenUpload{Header: h, File: file}
 	case r.sent < r.size:
-		msg = &messages.UploadPart{Header: h, Upload: r.upload, Part: uint64(r.sent / racePartBytes), Body: blob(r.path, min(racePartBytes, r.size-r.sent))}
+		msg = &messages.UploadPart{
+			Header: h, Upload: r.upload, Part: uint64(r.sent / racePartBytes),
+			Body: blob(r.path, min(racePartBytes, r.size-r.sent)),
+		}
 	default:
 		msg = &messages.FinishUpload{Header: h, Upload: r.upload, File: file}
 	}
@@ -133,16 +136,23 @@ func (r *racer) told(ctx *runtime.Context, refused *messages.Error) {
 // newRace has 32 racers of each of two tenants run to limits that half of what they
 // write would fill.
 func newRace(p *probe, seed uint64, files int) *race {
-	r := &race{story: p.story, stored: map[string]int64{}, refused: map[string]*messages.Error{}, unknown: map[string]bool{}}
+	r := &race{
+		story: p.story, stored: map[string]int64{}, refused: map[string]*messages.Error{}, unknown: map[string]bool{},
+	}
 	for i, tenant := range raceTenants {
-		set := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{Header: p.header(), Tenant: tenant, LimitBytes: [...]int64{6000, 15_000}[i]})
+		set := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{
+			Header: p.header(), Tenant: tenant, LimitBytes: [...]int64{6000, 15_000}[i],
+		})
 		require.Nil(p.t, set.Error)
 	}
 	for n := range 64 {
 		rt := p.story.world.Client(fmt.Sprintf("racer-%d", n)).Runtime()
 		r.working++
 		_, err := rt.SpawnRoot("racer", func() runtime.Actor {
-			return &racer{race: r, number: n, tenant: raceTenants[n%2], random: rand.New(rand.NewPCG(seed, uint64(n))), left: files}
+			return &racer{
+				race: r, number: n, tenant: raceTenants[n%2],
+				random: rand.New(rand.NewPCG(seed, uint64(n))), left: files,
+			}
 		})
 		require.NoError(p.t, err)
 	}
@@ -161,7 +171,8 @@ func TestStory_WritersRaceToTheirLimitsThroughFailovers(t *testing.T) {
 			p.story.masterOrAny().node.Crash(seed%2 == 0)
 			p.story.world.Run(3 * time.Second)
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return r.working == 0 && p.story.serving() }, 2*time.Minute), "seed %d: %s", seed, p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool { return r.working == 0 && p.story.serving() },
+			2*time.Minute), "seed %d: %s", seed, p.story.state())
 		p.story.world.Run(6 * time.Second) // uploads that were given up are dropped
 		r.check(p, seed, failovers)
 		require.Empty(t, p.story.bad, "seed %d", seed)
@@ -184,7 +195,8 @@ func (r *race) check(p *probe, seed uint64, failovers int) {
 	}
 	assert.NotZero(p.t, quotas, "seed %d: the limits were never met", seed)
 	if failovers == 0 {
-		assert.Equal(p.t, quotas, r.reserved, "seed %d: every refusal came before the bytes: what was let in found its room", seed)
+		assert.Equal(p.t, quotas, r.reserved,
+			"seed %d: every refusal came before the bytes: what was let in found its room", seed)
 		assert.Empty(p.t, r.unknown, "seed %d", seed)
 	}
 	for _, tenant := range raceTenants {
@@ -197,7 +209,8 @@ func (r *race) check(p *probe, seed uint64, failovers int) {
 		}
 		if failovers == 0 {
 			assert.Equal(p.t, sum, row.UsedBytes, "seed %d: %s", seed, tenant)
-			assert.Greater(p.t, row.UsedBytes, row.LimitBytes-450, "seed %d: %s has no room for the smallest that was refused", seed, tenant)
+			assert.Greater(p.t, row.UsedBytes, row.LimitBytes-450,
+				"seed %d: %s has no room for the smallest that was refused", seed, tenant)
 		}
 		assert.LessOrEqual(p.t, row.UsedBytes, row.LimitBytes)
 		assert.GreaterOrEqual(p.t, row.UsedBytes, sum, "seed %d: what was stored is counted", seed)
@@ -206,7 +219,8 @@ func (r *race) check(p *probe, seed uint64, failovers int) {
 	a := &auditor{story: p.story}
 	_, err := p.story.world.Client("auditor").Runtime().SpawnRoot("auditor", func() runtime.Actor { return a })
 	require.NoError(p.t, err)
-	require.True(p.t, p.story.world.RunUntil(func() bool { return a.released && a.verified }, 30*time.Second), "seed %d: %d bytes are still reserved", seed, a.reserved)
+	require.True(p.t, p.story.world.RunUntil(func() bool { return a.released && a.verified }, 30*time.Second),
+		"seed %d: %d bytes are still reserved", seed, a.reserved)
 }
 
 // indexOf is where the path begins in a key.

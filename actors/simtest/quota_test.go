@@ -14,7 +14,9 @@ import (
 
 func (p *probe) limit(bytes int64) *messages.QuotaInfo {
 	p.t.Helper()
-	r := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{Header: p.header(), Tenant: clientTenant, LimitBytes: bytes})
+	r := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{
+		Header: p.header(), Tenant: clientTenant, LimitBytes: bytes,
+	})
 	require.Nil(p.t, r.Error, "%v", r.Error)
 	return r.Quota
 }
@@ -52,7 +54,8 @@ func (p *probe) tryPart(upload, part uint64, bytes int) *messages.Error {
 func (p *probe) finishUpload(path string, upload uint64, bytes uint64) *messages.Error {
 	p.t.Helper()
 	return ask[*messages.PutReply](p, gatewayPath, &messages.FinishUpload{
-		Header: p.header(), Upload: upload, File: &messages.FileAttributes{Tenant: clientTenant, Path: path, SizeBytes: bytes},
+		Header: p.header(), Upload: upload,
+		File: &messages.FileAttributes{Tenant: clientTenant, Path: path, SizeBytes: bytes},
 	}).Error
 }
 
@@ -73,7 +76,9 @@ func TestStory_AWriteThatCannotFitIsRefusedBeforeItsBytesGoAnywhere(t *testing.T
 
 	refused := p.put("/models/c", "c", nil).Error
 	require.Equal(t, string(model.CodeQuotaExceeded), refused.GetCode(), "%v", refused)
-	assert.Equal(t, map[string]string{"tenant": "default", "limit_bytes": "250", "used_bytes": "200", "reserved_bytes": "0", "asked_bytes": "100"}, refused.Details)
+	assert.Equal(t, map[string]string{
+		"tenant": "default", "limit_bytes": "250", "used_bytes": "200", "reserved_bytes": "0", "asked_bytes": "100",
+	}, refused.Details)
 	open := p.tryUpload("/models/d", 51)
 	require.Equal(t, string(model.CodeQuotaExceeded), open.Error.GetCode(), "before any of it has come")
 	require.NotNil(t, p.tryPart(open.Upload, 0, 10))
@@ -87,7 +92,8 @@ func TestStory_AWriteThatCannotFitIsRefusedBeforeItsBytesGoAnywhere(t *testing.T
 	require.Equal(t, string(model.CodeQuotaExceeded), p.tryPart(id, 1, 11).GetCode())
 	p.story.world.Run(time.Second)
 	q := p.quota()
-	assert.Equal(t, []int64{200, 0, 2}, []int64{q.UsedBytes, q.ReservedBytes, q.Files}, "what it had staged is released")
+	assert.Equal(t, []int64{200, 0, 2}, []int64{q.UsedBytes, q.ReservedBytes, q.Files},
+		"what it had staged is released")
 	assert.Empty(t, p.story.catalogAt(0).StagedByLimited())
 
 	id = p.openUpload("/models/f", 0)
@@ -153,7 +159,9 @@ func TestStory_AMoveOntoAnotherFileCountsWhatIsLeft(t *testing.T) {
 	require.Nil(t, p.put("/models/a", "a", nil).Error)
 	require.Nil(t, p.put("/models/b", "b", nil).Error)
 	p.limit(200)
-	moved := ask[*messages.MutationReply](p, gatewayPath, &messages.Move{Header: p.header(), Tenant: clientTenant, From: "/models/a", To: "/models/b", Overwrite: true})
+	moved := ask[*messages.MutationReply](p, gatewayPath, &messages.Move{
+		Header: p.header(), Tenant: clientTenant, From: "/models/a", To: "/models/b", Overwrite: true,
+	})
 	require.Nil(t, moved.Error)
 	p.story.world.Run(100 * time.Millisecond)
 	require.Empty(t, p.story.bad, "what the checker sees")
@@ -182,13 +190,16 @@ func TestStory_AfterAFailoverWhatWasStagedIsReservedOnce(t *testing.T) {
 		require.Nil(t, p.tryPart(id, 1, 100))
 		old := p.story.master()
 		old.node.Crash(false)
-		require.True(t, p.story.world.RunUntil(func() bool { return p.story.master() != old && p.story.serving() }, time.Minute))
+		require.True(t,
+			p.story.world.RunUntil(func() bool { return p.story.master() != old && p.story.serving() }, time.Minute))
 
 		assert.EqualValues(t, 200, p.quota().ReservedBytes, "seed %d: used and staged", seed)
 		require.Nil(t, p.put("/models/a", "a", nil).Error, "seed %d: 100 fit beside the 200", seed)
 		refused := p.put("/models/b", "b", nil).Error
 		assert.Equal(t, "200", refused.GetDetails()["reserved_bytes"], "seed %d: %v", seed, refused)
-		deleted := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{Header: p.header(), Tenant: clientTenant, Path: "/models/a"})
+		deleted := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
+			Header: p.header(), Tenant: clientTenant, Path: "/models/a",
+		})
 		require.Nil(t, deleted.Error)
 
 		require.Nil(t, p.tryPart(id, 2, 100), "seed %d: its own 200 and 100 more", seed)
@@ -213,7 +224,8 @@ func TestStory_WhatAGatewayHadReservedIsFreeWhenItIsGone(t *testing.T) {
 	p.host = p.others()[1]
 	require.Equal(t, string(model.CodeQuotaExceeded), p.put("/models/a", "a", nil).Error.GetCode())
 	free := func() bool { return p.quota().ReservedBytes == 0 }
-	require.True(t, p.story.world.RunUntil(func() bool { return dies.node.Up() && dies.ready }, time.Minute), "its next life opens another session")
+	require.True(t, p.story.world.RunUntil(func() bool { return dies.node.Up() && dies.ready }, time.Minute),
+		"its next life opens another session")
 	for tries := 0; !free() && tries < 20; tries++ {
 		p.story.world.Run(time.Second)
 	}
@@ -242,10 +254,14 @@ func TestStory_QuotasAreListedLoweredTakenAwayAndForecast(t *testing.T) {
 	at := time.UnixMilli(q.FullUnixMs).Sub(p.host.node.Runtime().Now())
 	assert.InDelta(t, 36*5, at.Seconds(), 60, "36 more of a hundred bytes, one in five seconds")
 
-	r := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{Header: p.header(), Tenant: clientTenant, Remove: true})
+	r := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{
+		Header: p.header(), Tenant: clientTenant, Remove: true,
+	})
 	require.Nil(t, r.Error)
 	assert.False(t, r.Quota.Limited)
-	bad := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{Header: p.header(), Tenant: "Not A Tenant", LimitBytes: 1})
+	bad := ask[*messages.ChangeQuotaReply](p, gatewayPath, &messages.ChangeQuota{
+		Header: p.header(), Tenant: "Not A Tenant", LimitBytes: 1,
+	})
 	assert.Equal(t, string(model.CodeInvalidArgument), bad.Error.GetCode())
 	v := ask[*messages.VerifyQuotasReply](p, gatewayPath, &messages.VerifyQuotas{Header: p.header()})
 	require.Nil(t, v.Error)

@@ -12,13 +12,17 @@ import (
 
 func TestStory_APutThatWasRepeatedIsNoFindWhereTheSameLiesAtItsPath(t *testing.T) {
 	p := newClusterProbe(t, 960, 3)
-	for path, value := range map[string]string{"/models/same": "same", "/models/other": "before", "/models/away": "away"} {
+	for path, value := range map[string]string{
+		"/models/same": "same", "/models/other": "before", "/models/away": "away",
+	} {
 		require.Nil(t, p.put(path, value, nil).Error)
 	}
 	p.move("/models/away", "/models/there")
 	p.journaled()
 	// From here on nothing is journaled.
-	for path, value := range map[string]string{"/models/same": "same", "/models/other": "after", "/models/away": "away"} {
+	for path, value := range map[string]string{
+		"/models/same": "same", "/models/other": "after", "/models/away": "away",
+	} {
 		require.Nil(t, p.put(path, value, nil).Error)
 	}
 	p.story.loseTheLog(t, false)
@@ -29,7 +33,8 @@ func TestStory_APutThatWasRepeatedIsNoFindWhereTheSameLiesAtItsPath(t *testing.T
 		found = append(found, f.Original)
 	}
 	assert.EqualValues(t, 1, report.Identical)
-	assert.ElementsMatch(t, []string{"/models/other", "/models/away"}, found, "what a rename took away from there is not there")
+	assert.ElementsMatch(t, []string{"/models/other", "/models/away"}, found,
+		"what a rename took away from there is not there")
 	p.comeBack(p.story.hosts[0])
 	assert.Equal(t, "same", p.value("/models/same"))
 	assert.Equal(t, "away", p.value("/models/there"))

@@ -54,19 +54,25 @@ func (p *probe) comeBack(founder *host) {
 
 func (p *probe) move(from, to string) {
 	p.t.Helper()
-	r := ask[*messages.MutationReply](p, gatewayPath, &messages.Move{Header: p.header(), Tenant: clientTenant, From: from, To: to, Overwrite: true})
+	r := ask[*messages.MutationReply](p, gatewayPath, &messages.Move{
+		Header: p.header(), Tenant: clientTenant, From: from, To: to, Overwrite: true,
+	})
 	require.Nil(p.t, r.Error)
 }
 
 func (p *probe) remove(path string) {
 	p.t.Helper()
-	require.Nil(p.t, ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{Header: p.header(), Tenant: clientTenant, Path: path}).Error)
+	require.Nil(p.t, ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
+		Header: p.header(), Tenant: clientTenant, Path: path,
+	}).Error)
 }
 
 // lostAndFound lists what lies under /lost+found.
 func (p *probe) lostAndFound() (paths []string) {
 	p.t.Helper()
-	r := ask[*messages.ListReply](p, gatewayPath, &messages.List{Header: p.header(), Tenant: clientTenant, Prefix: "/lost+found/"})
+	r := ask[*messages.ListReply](p, gatewayPath, &messages.List{
+		Header: p.header(), Tenant: clientTenant, Prefix: "/lost+found/",
+	})
 	require.Nil(p.t, r.Error)
 	for _, f := range r.Files {
 		paths = append(paths, f.Path)
@@ -144,14 +150,16 @@ func TestStory_AllVotersLoseTheirLogsAndEveryFileIsThereAgain(t *testing.T) {
 			p.story.checkCopies()
 			require.Empty(t, p.story.bad)
 			if nodes > 1 {
-				require.True(t, p.story.world.RunUntil(func() bool { return p.story.formed(nodes) }, time.Minute), "%s", p.story.state())
+				require.True(t, p.story.world.RunUntil(func() bool { return p.story.formed(nodes) }, time.Minute), "%s",
+					p.story.state())
 			}
 			for _, h := range p.story.hosts {
 				h.node.Crash(true)
 			}
 			p.story.powerCut = true
 			require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), "%s", p.story.state())
-			maps.DeleteFunc(want, func(path, _ string) bool { return strings.HasPrefix(path, "/cache/") }) // rebuildable
+			// rebuildable
+			maps.DeleteFunc(want, func(path, _ string) bool { return strings.HasPrefix(path, "/cache/") })
 			p.requireAll(want)
 		})
 	}
@@ -180,7 +188,8 @@ func TestStory_WhatTheJournalHasNotSeenIsUnderLostAndFoundAndNothingComesBackToI
 		p.comeBack(p.story.hosts[seed%3])
 		delete(want, "/models/0") // whether its end was journaled in time
 		if p.story.powerCut = seed%2 == 0; p.story.powerCut {
-			maps.DeleteFunc(want, func(path, _ string) bool { return strings.HasPrefix(path, "/cache/") }) // rebuildable
+			// rebuildable
+			maps.DeleteFunc(want, func(path, _ string) bool { return strings.HasPrefix(path, "/cache/") })
 		}
 		p.requireAll(want)
 		lost := p.lostAndFound()
@@ -253,7 +262,9 @@ func (p *probe) backup() recovery.Dir {
 	f, err := disk.Create("backup")
 	require.NoError(p.t, err)
 	for offset := uint64(0); ; {
-		piece := ask[*messages.FetchSnapshotReply](p, gatewayPath, &messages.FetchSnapshot{Header: p.header(), Index: made.Index, Offset: offset})
+		piece := ask[*messages.FetchSnapshotReply](p, gatewayPath, &messages.FetchSnapshot{
+			Header: p.header(), Index: made.Index, Offset: offset,
+		})
 		require.Nil(p.t, piece.Error)
 		_, err := f.WriteAt(piece.Data, int64(offset))
 		require.NoError(p.t, err)
@@ -275,12 +286,14 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndWhatItDoesNotKnowIsSetAside(t 
 	// Copies move away from a worker, and files come that the backup does not know.
 	volumes := p.story.master().catalog.Volumes()
 	at := slices.IndexFunc(volumes, func(v *messages.VolumeRow) bool {
-		return v.State == messages.VolumeState_OPEN && v.LiveBytes > 0 && v.Members[0].Node != string(p.story.master().name)
+		return v.State == messages.VolumeState_OPEN && v.LiveBytes > 0 &&
+			v.Members[0].Node != string(p.story.master().name)
 	})
 	require.GreaterOrEqual(t, at, 0)
 	victim := p.story.hostOf(volumes[at].Members[0].Node)
 	p.host = p.story.hosts[0]
-	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(victim.name)}).Error)
+	require.Nil(t, ask[*messages.StartJobReply](p, gatewayPath,
+		&messages.DrainWorker{Header: p.header(), Node: string(victim.name)}).Error)
 	require.True(t, p.story.world.RunUntil(func() bool {
 		for _, v := range p.story.master().catalog.Volumes() {
 			for _, m := range v.Members {
@@ -297,7 +310,9 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndWhatItDoesNotKnowIsSetAside(t 
 	}
 	p.story.world.Run(5 * time.Second)
 	late := p.story.master().catalog.Volumes()
-	late = slices.DeleteFunc(late, func(v *messages.VolumeRow) bool { return v.CreatedAt <= applied || v.LiveBytes == 0 })
+	late = slices.DeleteFunc(late, func(v *messages.VolumeRow) bool {
+		return v.CreatedAt <= applied || v.LiveBytes == 0
+	})
 	require.NotEmpty(t, late, "volumes that the backup does not know")
 	for _, h := range p.story.hosts {
 		h.turnOff(false)
@@ -305,7 +320,10 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndWhatItDoesNotKnowIsSetAside(t 
 	p.story.watch = newWatched()
 
 	disk := vfs.NewMemFS(77)
-	opt := recovery.Options{Dirs: []recovery.Dir{{Name: "fresh", FS: disk}}, Backup: file, Random: randomReader{p.story.random}, Now: p.story.world.Now()}
+	opt := recovery.Options{
+		Dirs: []recovery.Dir{{Name: "fresh", FS: disk}}, Backup: file, Random: randomReader{p.story.random},
+		Now: p.story.world.Now(),
+	}
 	report, err := recovery.Restore(opt)
 	require.NoError(t, err)
 	assert.Equal(t, uint64(2), report.Generation)
@@ -336,7 +354,8 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndWhatItDoesNotKnowIsSetAside(t 
 	for _, v := range late {
 		for _, m := range v.Members {
 			names := strings.Join(p.story.hostOf(m.Node).node.FS().Names(), "\n")
-			assert.Contains(t, names, fmt.Sprintf("quarantine/volume-%s.", model.VolumeID(v.Id)), "volume %d on %s is set aside, not deleted", v.Id, m.Node)
+			assert.Contains(t, names, fmt.Sprintf("quarantine/volume-%s.", model.VolumeID(v.Id)),
+				"volume %d on %s is set aside, not deleted", v.Id, m.Node)
 		}
 	}
 	require.Nil(t, p.put("/models/after", "after", nil).Error)
@@ -349,9 +368,10 @@ func (s *story) unfound() (out []*messages.VolumeRow) {
 	for _, v := range s.master().catalog.Volumes() {
 		there := slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool {
 			h := s.hostOf(m.Node)
-			return m.Verified && !m.Damaged && h != nil && slices.ContainsFunc(h.node.FS().Names(), func(name string) bool {
-				return name == fmt.Sprintf("volumes/t%d/%s.vol", v.Tier, model.VolumeID(v.Id))
-			})
+			return m.Verified && !m.Damaged && h != nil &&
+				slices.ContainsFunc(h.node.FS().Names(), func(name string) bool {
+					return name == fmt.Sprintf("volumes/t%d/%s.vol", v.Tier, model.VolumeID(v.Id))
+				})
 		})
 		if v.LiveBytes > 0 && !there {
 			out = append(out, v)

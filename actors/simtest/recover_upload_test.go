@@ -35,9 +35,11 @@ func TestStory_ALargeFileWhoseCommitTheJournalHasNotSeenIsUnderLostAndFound(t *t
 	file, _, id := p.inParts("/models/staged", 5)
 	p.journaled()
 	// Its commit, and all of another one, come after the journal's end.
-	require.Nil(t, ask[*messages.PutReply](p, gatewayPath, &messages.FinishUpload{Header: p.header(), Upload: id, File: file}).Error)
+	require.Nil(t, ask[*messages.PutReply](p, gatewayPath,
+		&messages.FinishUpload{Header: p.header(), Upload: id, File: file}).Error)
 	file, whole, id := p.inParts("/models/late", 5)
-	require.Nil(t, ask[*messages.PutReply](p, gatewayPath, &messages.FinishUpload{Header: p.header(), Upload: id, File: file}).Error)
+	require.Nil(t, ask[*messages.PutReply](p, gatewayPath,
+		&messages.FinishUpload{Header: p.header(), Upload: id, File: file}).Error)
 	p.story.loseTheLog(t, false)
 	report, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[1], true))
 	require.NoError(t, err)
@@ -52,7 +54,9 @@ func TestStory_ALargeFileWhoseCommitTheJournalHasNotSeenIsUnderLostAndFound(t *t
 			staged = path
 		case strings.HasPrefix(path, fmt.Sprintf("/lost+found/%d/models/late~", report.Generation)):
 			parts++
-			r := ask[*messages.StatReply](p, gatewayPath, &messages.Stat{Header: p.header(), Tenant: clientTenant, Path: path})
+			r := ask[*messages.StatReply](p, gatewayPath, &messages.Stat{
+				Header: p.header(), Tenant: clientTenant, Path: path,
+			})
 			require.Nil(t, r.Error)
 			n := 0
 			if i := strings.Index(path, ".part-"); i > 0 {
@@ -84,7 +88,8 @@ func TestStory_AVolumeThatWasReopenedAfterTheRecoveredStateGoesOn(t *testing.T) 
 	assert.Equal(t, "a", p.value("/models/a"))
 	assert.Equal(t, "b", p.value(report.Found[0].Path))
 	require.Nil(t, p.put("/models/c", "c", nil).Error)
-	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute), "%v", p.story.unverified())
+	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute), "%v",
+		p.story.unverified())
 	assert.Empty(t, p.story.bad)
 }
 
@@ -101,7 +106,10 @@ func TestStory_ABackupOfASingleNodeIsOlderThanItsRestarts(t *testing.T) {
 	old.turnOff(false)
 	p.story.watch = newWatched()
 	disk := vfs.NewMemFS(78)
-	_, err := recovery.Restore(recovery.Options{Dirs: []recovery.Dir{{Name: "fresh", FS: disk}}, Backup: file, Random: randomReader{p.story.random}, Now: p.story.world.Now()})
+	_, err := recovery.Restore(recovery.Options{
+		Dirs: []recovery.Dir{{Name: "fresh", FS: disk}}, Backup: file, Random: randomReader{p.story.random},
+		Now: p.story.world.Now(),
+	})
 	require.NoError(t, err)
 	opt := p.story.recoverOptions(old, true)
 	opt.DiscardLog = true
@@ -117,7 +125,8 @@ func TestStory_ABackupOfASingleNodeIsOlderThanItsRestarts(t *testing.T) {
 			return v.CreatedAt < made && v.LiveBytes > 0 && v.State == messages.VolumeState_OPEN
 		})
 	}
-	require.True(t, p.story.world.RunUntil(func() bool { return sealed() && len(p.story.unverified()) == 0 }, 2*time.Minute), "%v", p.story.unverified())
+	require.True(t, p.story.world.RunUntil(func() bool { return sealed() && len(p.story.unverified()) == 0 },
+		2*time.Minute), "%v", p.story.unverified())
 	p.requireAll(want)
 	assert.Empty(t, p.value("/models/later"))
 }

@@ -38,7 +38,8 @@ func TestStory_WhatCompactionMovedInALostPartOfTheLogIsReadableAgain(t *testing.
 			h.turnOff(false)
 			p.story.world.Run(5 * time.Second)
 			h.turnOn()
-			require.True(t, p.story.world.RunUntil(func() bool { return h.ready && p.story.serving() }, time.Minute), "%s", p.story.state())
+			require.True(t, p.story.world.RunUntil(func() bool { return h.ready && p.story.serving() }, time.Minute),
+				"%s", p.story.state())
 			p.story.world.Run(5 * time.Second)
 		}
 		kept, deleted := make(map[string]string), 0
@@ -66,7 +67,8 @@ func TestStory_WhatCompactionMovedInALostPartOfTheLogIsReadableAgain(t *testing.
 		for _, h := range others {
 			h.turnOn()
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return others[0].ready && others[1].ready }, time.Minute), "%s", p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool { return others[0].ready && others[1].ready }, time.Minute),
+			"%s", p.story.state())
 		p.host = p.story.master()
 		remove, replace := "/models/0", "/models/4" // a client does, though it cannot read them
 		p.remove(remove)

@@ -77,7 +77,9 @@ func (f *fewChanges) Put(ctx context.Context, req *model.PutRequest) (*messages.
 	return f.Client.Put(ctx, req)
 }
 
-func (f *fewChanges) Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error) {
+func (f *fewChanges) Delete(
+	ctx context.Context, tenant, path string, cond *messages.Conditions,
+) (*messages.CommandResult, error) {
 	if err := f.use(); err != nil {
 		return nil, err
 	}
@@ -188,7 +190,8 @@ func TestStory_ALogIsGivenUpWhereverTheNodeIsKilledMeanwhile(t *testing.T) {
 	c.story.world.Run(time.Second)
 	c.endLostPeriod()
 	c.master.node.Restart()
-	require.True(t, c.story.world.RunUntil(func() bool { return !c.master.node.Up() }, time.Minute), "it finds out that its log is replaced")
+	require.True(t, c.story.world.RunUntil(func() bool { return !c.master.node.Up() }, time.Minute),
+		"it finds out that its log is replaced")
 	disk, random := c.master.node.FS(), randomReader{c.story.random}
 	killed := 0
 	for after := 1; ; after++ {
@@ -226,13 +229,16 @@ func TestStory_ARestoredDiskThatKnowsALostPartOfTheLogKeepsIt(t *testing.T) {
 		for range 2 {
 			c.master.turnOff(false)
 			c.master.turnOn()
-			require.True(t, c.story.world.RunUntil(func() bool { return c.master.ready && c.worker.ready }, time.Minute), "%s", c.story.state())
+			require.True(t, c.story.world.RunUntil(func() bool {
+				return c.master.ready && c.worker.ready
+			}, time.Minute), "%s", c.story.state())
 			c.story.world.Run(2 * patientInterval) // the worker hears of the new start
 		}
 		c.endLostPeriod()
 		c.master.restoreDisk(old)
 		c.comeBackUnderAnotherID(c.master)
-		assert.Greater(t, c.master.data.Dir.Identity().Incarnation, old.incarnation+2, "%d: it had been started twice since", number)
+		assert.Greater(t, c.master.data.Dir.Identity().Incarnation, old.incarnation+2,
+			"%d: it had been started twice since", number)
 		c.requireKept(c.master.node.FS(), lost)
 	}
 }
@@ -316,7 +322,9 @@ func TestStory_TwoNodesMakeTheSameChangesAgain(t *testing.T) {
 		for _, h := range append(lagging, forgetful) {
 			h.turnOn()
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return forgetful.ready && lagging[0].ready && lagging[1].ready }, time.Minute), "%s", p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool {
+			return forgetful.ready && lagging[0].ready && lagging[1].ready
+		}, time.Minute), "%s", p.story.state())
 		p.host = p.story.master()
 		require.Equal(t, "value of "+files[0], p.value(files[0]))
 

@@ -74,7 +74,8 @@ func (s *story) restoreLog() {
 	}
 	old := h.copyDisk()
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), func() {
-		if s.calm || s.world.Elapsed() < s.fragile || h.gone || !h.votes() || !s.serving() || s.hanging() || h.node.Incarnation() != old.incarnation {
+		if s.calm || s.world.Elapsed() < s.fragile || h.gone || !h.votes() || !s.serving() || s.hanging() ||
+			h.node.Incarnation() != old.incarnation {
 			return
 		}
 		s.putLogBack(h, old)
@@ -103,10 +104,12 @@ func (s *story) restoreMastersLog() {
 	var look func()
 	look = func() {
 		tries--
-		if tries == 0 || s.calm || s.world.Elapsed() < s.fragile || len(s.living()) != 2 || h.gone || !s.serving() || s.master() != h || s.hanging() || h.node.Incarnation() != old.incarnation {
+		if tries == 0 || s.calm || s.world.Elapsed() < s.fragile || len(s.living()) != 2 || h.gone || !s.serving() ||
+			s.master() != h || s.hanging() || h.node.Incarnation() != old.incarnation {
 			return
 		}
-		if standby := s.standby(); standby != nil && standby.catalog != nil && standby.catalog.Applied() >= h.catalog.Applied() {
+		if standby := s.standby(); standby != nil && standby.catalog != nil &&
+			standby.catalog.Applied() >= h.catalog.Applied() {
 			s.putLogBack(h, old)
 			return
 		}
@@ -167,7 +170,8 @@ func copyFile(from, to *vfs.MemFS, name string) error {
 // votes reports whether a host votes in a log with the full number of voters.
 func (h *host) votes() bool {
 	m := h.story.master()
-	return m != nil && m.conf != nil && h.data != nil && len(m.conf().VotersOutgoing) == 0 && len(m.conf().Voters) == wantedVoters(len(h.story.living())) &&
+	return m != nil && m.conf != nil && h.data != nil && len(m.conf().VotersOutgoing) == 0 &&
+		len(m.conf().Voters) == wantedVoters(len(h.story.living())) &&
 		slices.Contains(m.conf().Voters, h.data.Dir.Identity().RaftID)
 }
 

@@ -66,7 +66,9 @@ func TestStory_AVoterWhoseDiskWasRestoredVotesAgainUnderAnotherID(t *testing.T) 
 		p.story.world.Run(2 * time.Second) // the others have a master
 		id := victim.data.Dir.Identity().RaftID
 		victim.turnOn()
-		require.True(t, p.story.world.RunUntil(func() bool { return victim.votes() && victim.data.Dir.Identity().RaftID != id }, time.Minute),
+		require.True(t, p.story.world.RunUntil(func() bool {
+			return victim.votes() && victim.data.Dir.Identity().RaftID != id
+		}, time.Minute),
 			"%d: %s; voters %v", number, p.story.state(), p.story.master().conf())
 		assert.NotContains(t, p.story.master().conf().Voters, id)
 		p.host = p.story.master()
@@ -99,7 +101,9 @@ func TestStory_AMasterWhoseDiskWasRestoredVotesAgainUnderAnotherID(t *testing.T)
 		id := victim.data.Dir.Identity().RaftID
 		p.story.world.Run(time.Duration(number%6) * 100 * time.Millisecond)
 		victim.turnOn()
-		require.True(t, p.story.world.RunUntil(func() bool { return victim.votes() && victim.data.Dir.Identity().RaftID != id }, time.Minute),
+		require.True(t, p.story.world.RunUntil(func() bool {
+			return victim.votes() && victim.data.Dir.Identity().RaftID != id
+		}, time.Minute),
 			"%d: %s; voters %v", number, p.story.state(), p.story.master().conf())
 		p.host = p.story.master()
 		p.requireThere(paths)
@@ -125,19 +129,24 @@ func TestStory_AVoterWhoseDiskWasRestoredAndThatLeadsPassesTheLeadOn(t *testing.
 		victim.restoreDisk(old)
 		id := victim.data.Dir.Identity().RaftID
 		victim.turnOn()
-		require.True(t, p.story.world.RunUntil(func() bool { return victim.ready && p.story.serving() }, time.Minute), "%d: %s", number, p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool { return victim.ready && p.story.serving() }, time.Minute),
+			"%d: %s", number, p.story.state())
 		p.host = p.story.master()
 		paths = append(paths, p.putMany("without-the-third", 5)...)
 		p.story.world.Run(2 * time.Second)
 		master.turnOff(false)
 		third.turnOn()
-		require.True(t, p.story.world.RunUntil(func() bool { return p.story.master() == victim && third.ready }, time.Minute), "%d: only it has all: %s", number, p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool { return p.story.master() == victim && third.ready },
+			time.Minute), "%d: only it has all: %s", number, p.story.state())
 		require.Equal(t, id, victim.data.Dir.Identity().RaftID, "it could not be spared")
 		p.host = victim
-		kept := ask[*messages.PromoteWorkerReply](p, gatewayPath, &messages.PromoteWorker{Header: p.header(), Node: string(victim.name)})
+		kept := ask[*messages.PromoteWorkerReply](p, gatewayPath,
+			&messages.PromoteWorker{Header: p.header(), Node: string(victim.name)})
 		require.Nil(t, kept.Error) // no better candidate takes the lead from it
 		master.turnOn()
-		require.True(t, p.story.world.RunUntil(func() bool { return victim.votes() && victim.data.Dir.Identity().RaftID != id }, time.Minute),
+		require.True(t, p.story.world.RunUntil(func() bool {
+			return victim.votes() && victim.data.Dir.Identity().RaftID != id
+		}, time.Minute),
 			"%d: %s; voters %v", number, p.story.state(), p.story.master().conf())
 		p.host = p.story.master()
 		p.requireThere(paths)
@@ -162,16 +171,22 @@ func TestStory_ANodeThatWasStartedSinceTheSnapshotOfItsDiskComesBack(t *testing.
 			victim.turnOff(false)
 			p.story.world.Run(time.Second)
 			victim.turnOn()
-			require.True(t, p.story.world.RunUntil(func() bool { return victim.ready && p.story.serving() }, time.Minute), "%s", p.story.state())
+			require.True(t, p.story.world.RunUntil(func() bool {
+				return victim.ready && p.story.serving()
+			}, time.Minute), "%s", p.story.state())
 		}
 		victim.turnOff(false)
 		victim.restoreDisk(old)
 		id := victim.data.Dir.Identity().RaftID
 		victim.turnOn()
 		require.True(t, p.story.world.RunUntil(func() bool {
-			return victim.ready && victim.data.Dir.Identity().Incarnation > old.incarnation+uint64(1+number/2) && (!voted || victim.data.Dir.Identity().RaftID != id)
+			return victim.ready && victim.data.Dir.Identity().Incarnation > old.incarnation+uint64(1+number/2) &&
+				(!voted || victim.data.Dir.Identity().RaftID != id)
 		}, time.Minute), "%d: %s", number, p.story.state())
-		require.True(t, p.story.world.RunUntil(func() bool { return !voted || !slices.Contains(p.story.master().conf().Voters, id) }, time.Minute), "%d: it votes under its old id", number)
+		require.True(t,
+			p.story.world.RunUntil(func() bool {
+				return !voted || !slices.Contains(p.story.master().conf().Voters, id)
+			}, time.Minute), "%d: it votes under its old id", number)
 		p.host = p.story.master()
 		p.requireThere(paths)
 		p.wholeAgain("it is back with its volumes")
@@ -209,7 +224,9 @@ func TestStory_TwoOfThreeVotersComeBackThoughBothWereStartedSinceTheirSnapshots(
 			h.turnOn()
 		}
 		require.True(t, p.story.world.RunUntil(func() bool {
-			return p.story.serving() && !slices.ContainsFunc(others, func(h *host) bool { return !h.votes() || h.data.Dir.Identity().RaftID == ids[h] })
+			return p.story.serving() && !slices.ContainsFunc(others, func(h *host) bool {
+				return !h.votes() || h.data.Dir.Identity().RaftID == ids[h]
+			})
 		}, 2*time.Minute), "%d: %s", number, p.story.state())
 		p.host = p.story.master()
 		p.requireThere(paths)
@@ -251,17 +268,22 @@ func TestStory_WhatAnOldMasterKnowsAloneIsKeptWhenItComesBack(t *testing.T) {
 		}
 		forgetful.turnOn()
 		began := p.story.world.Elapsed()
-		require.True(t, p.story.world.RunUntil(func() bool { return forgetful.ready && lagging.ready }, time.Minute), "two of three elect a master: %s", p.story.state())
-		require.Equal(t, waits, p.story.world.Elapsed()-began > 20*time.Second, "%d: the wait for the third took %v", number, p.story.world.Elapsed()-began)
+		require.True(t, p.story.world.RunUntil(func() bool { return forgetful.ready && lagging.ready }, time.Minute),
+			"two of three elect a master: %s", p.story.state())
+		require.Equal(t, waits, p.story.world.Elapsed()-began > 20*time.Second,
+			"%d: the wait for the third took %v", number, p.story.world.Elapsed()-began)
 		p.host = p.story.master()
 		p.requireThere(before)
 		written := p.putMany("since", 5+10*number)
 		p.story.world.Run(3 * time.Second)
 
 		master.turnOn()
-		require.True(t, p.story.world.RunUntil(func() bool { return master.votes() && master.data.Dir.Identity().RaftID != id }, time.Minute),
+		require.True(t, p.story.world.RunUntil(func() bool {
+			return master.votes() && master.data.Dir.Identity().RaftID != id
+		}, time.Minute),
 			"%d: %s; voters %v", number, p.story.state(), p.story.master().conf())
-		p.story.world.Run(10 * time.Second) // then the forgetful one goes, if anybody knows that it has forgotten something
+		// then the forgetful one goes, if anybody knows that it has forgotten something
+		p.story.world.Run(10 * time.Second)
 		require.True(t, p.story.world.RunUntil(forgetful.votes, time.Minute), "%d: %s", number, p.story.state())
 		p.host = p.story.master()
 		p.requireThere(before)
@@ -320,12 +342,15 @@ func TestStory_AllDisksRestoredFromDifferentMomentsMakeAClusterAgain(t *testing.
 		}
 		if late {
 			newest.disowned = newest.data.Dir.Identity().RaftID
-			require.True(t, p.story.world.RunUntil(func() bool { return order[0].ready && order[1].ready }, time.Minute), "%s", p.story.state())
+			require.True(t, p.story.world.RunUntil(func() bool {
+				return order[0].ready && order[1].ready
+			}, time.Minute), "%s", p.story.state())
 			p.story.world.Run(time.Second)
 			newest.turnOn()
 		}
 		require.True(t, p.story.world.RunUntil(func() bool {
-			return p.story.serving() && order[0].votes() && order[1].votes() && newest.votes() && newest.data.Dir.Identity().RaftID != newest.disowned
+			return p.story.serving() && order[0].votes() && order[1].votes() && newest.votes() &&
+				newest.data.Dir.Identity().RaftID != newest.disowned
 		}, 2*time.Minute), "%d: %s", number, p.story.state())
 		p.host = p.story.master()
 		p.requireThere(paths[0])
@@ -377,7 +402,8 @@ func TestStory_AClusterServesAgainThoughAllVotersHaveForgottenItsNewestTerm(t *t
 				h.turnOn()
 			}
 		}
-		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), "%d: workers do not hear the master: %s", number, p.story.state())
+		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute),
+			"%d: workers do not hear the master: %s", number, p.story.state())
 		p.host = p.story.master()
 		p.requireThere(paths)
 		require.Nil(t, p.put("/models/since", "since", nil).Error)

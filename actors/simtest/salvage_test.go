@@ -84,7 +84,8 @@ func TestStory_WhatNoCopyHasStaysUntilItIsStoredAgainAndTheRestIsMoved(t *testin
 	p.spoil(row)
 	p.scrub()
 	left := func() int64 { return p.volumes()[row.Id].GetLiveBytes() }
-	require.True(t, p.story.world.RunUntil(func() bool { return left() > 0 && left() < 5000 }, 2*time.Minute), "all but one is moved: %v", p.volumes()[row.Id])
+	require.True(t, p.story.world.RunUntil(func() bool { return left() > 0 && left() < 5000 }, 2*time.Minute),
+		"all but one is moved: %v", p.volumes()[row.Id])
 	p.story.world.Run(time.Minute)
 	assert.Greater(t, left(), int64(4000), "and that one stays")
 	jobs := p.jobs(messages.JobKind_COMPACTION)
@@ -95,12 +96,15 @@ func TestStory_WhatNoCopyHasStaysUntilItIsStoredAgainAndTheRestIsMoved(t *testin
 	require.Len(t, last.Blockers, 2)
 	assert.Regexp(t, `^no copy can be read of /cache/\d+ of tenant `+clientTenant+`$`, last.Blockers[1])
 	status := ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
-	assert.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"), "every copy of volume "+model.VolumeID(row.Id).String()+" is damaged")
+	assert.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"),
+		"every copy of volume "+model.VolumeID(row.Id).String()+" is damaged")
 
 	lost := 0
 	for n := range 30 {
 		path := fmt.Sprintf("/cache/%d", n)
-		r := ask[*messages.StatReply](p, gatewayPath, &messages.Stat{Header: p.header(), Tenant: clientTenant, Path: path})
+		r := ask[*messages.StatReply](p, gatewayPath, &messages.Stat{
+			Header: p.header(), Tenant: clientTenant, Path: path,
+		})
 		require.Nil(t, r.Error)
 		if r.Row.Extents[0].Volume == row.Id {
 			lost++
@@ -108,7 +112,8 @@ func TestStory_WhatNoCopyHasStaysUntilItIsStoredAgainAndTheRestIsMoved(t *testin
 		}
 	}
 	assert.Equal(t, 1, lost)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.volumes()[row.Id] == nil }, 2*time.Minute), "%v", p.volumes()[row.Id])
+	require.True(t, p.story.world.RunUntil(func() bool { return p.volumes()[row.Id] == nil }, 2*time.Minute), "%v",
+		p.volumes()[row.Id])
 	p.wholeAgain("when it is gone")
 	p.readBack()
 	p.jobsEnd()

@@ -34,8 +34,12 @@ func TestStory_ADamagedCopyIsFoundToldAndIsNoSource(t *testing.T) {
 		p := s.placed[0]
 		switch by {
 		case "a remote read":
-			e := &messages.Extent{Volume: s.id, Generation: 1, Offset: p.Offset, RecordBytes: p.RecordBytes, BodyBytes: p.BodyBytes, HeaderCrc32C: p.HeaderCRC}
-			r := ask[*messages.ReadExtentReply](c.probe, workerPath, &messages.ReadExtent{Header: c.header(), Extent: e, To: p.BodyBytes})
+			e := &messages.Extent{
+				Volume: s.id, Generation: 1, Offset: p.Offset, RecordBytes: p.RecordBytes, BodyBytes: p.BodyBytes,
+				HeaderCrc32C: p.HeaderCRC,
+			}
+			r := ask[*messages.ReadExtentReply](c.probe, workerPath,
+				&messages.ReadExtent{Header: c.header(), Extent: e, To: p.BodyBytes})
 			require.Equal(t, "corrupt", r.Error.GetCode())
 		case "a local read":
 			_, err := h.data.Volumes.ReadBody(testVolume, p.Offset, p.RecordBytes, p.HeaderCRC, 0, p.BodyBytes, nil)
@@ -45,7 +49,8 @@ func TestStory_ADamagedCopyIsFoundToldAndIsNoSource(t *testing.T) {
 		case "itself":
 			c.send(workerPath, &messages.SettingsChanged{Settings: &messages.Settings{ScrubBytesPerSecond: 1 << 20}})
 		}
-		require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) >= 2 }, 10*time.Second), "%s: told, and told again", by)
+		require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) >= 2 }, 10*time.Second),
+			"%s: told, and told again", by)
 		m := c.damaged[0]
 		assert.Equal(t, []any{"n-1", s.id, uint64(1), uint64(1)}, []any{m.Node, m.Volume, m.Generation, m.ReplicaGen})
 		v := c.report(s.id)
@@ -111,7 +116,9 @@ func TestStory_AMasterHearsWhetherACopyIsSound(t *testing.T) {
 	c.noScrub()
 	s := c.seal(h, testVolume, 100, 200_000, 5000)
 	order := func(change func(*messages.VerifyCopy)) string {
-		m := &messages.VerifyCopy{Header: c.order(), Volume: s.id, Generation: 1, ReplicaGen: 1, SealedEnd: uint64(len(s.bytes))}
+		m := &messages.VerifyCopy{
+			Header: c.order(), Volume: s.id, Generation: 1, ReplicaGen: 1, SealedEnd: uint64(len(s.bytes)),
+		}
 		if change != nil {
 			change(m)
 		}
@@ -136,7 +143,8 @@ func TestStory_AMasterHearsWhetherACopyIsSound(t *testing.T) {
 	assert.Equal(t, "corrupt", order(nil))
 	assert.NotEmpty(t, c.report(s.id).Damage)
 	assert.Equal(t, "corrupt", order(nil), "as it is known")
-	require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) > 0 }, 10*time.Second), "the master is told as of any damage")
+	require.True(t, c.story.world.RunUntil(func() bool { return len(c.damaged) > 0 }, 10*time.Second),
+		"the master is told as of any damage")
 }
 
 // noScrub keeps the worker spoken to from reading copies by itself.
@@ -165,11 +173,14 @@ func TestStory_TheCopyThatStaysIsReadBeforeTheOtherOneGoes(t *testing.T) {
 	}
 	liar, drained := here[0], here[1]
 	away.turnOff(false)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.stateOf(away) == messages.WorkerState_UNREACHABLE }, time.Minute))
+	require.True(t,
+		p.story.world.RunUntil(func() bool { return p.stateOf(away) == messages.WorkerState_UNREACHABLE }, time.Minute))
 	p.host = liar
 	p.noScrub()
-	require.NoError(t, liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+2000))
-	r := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(drained.name)})
+	require.NoError(t,
+		liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+2000))
+	r := ask[*messages.StartJobReply](p, gatewayPath,
+		&messages.DrainWorker{Header: p.header(), Node: string(drained.name)})
 	require.Nil(t, r.Error)
 	require.True(t, p.story.world.RunUntil(func() bool {
 		now, ok := p.story.master().catalog.Volume(row.Id)
@@ -183,8 +194,10 @@ func TestStory_TheCopyThatStaysIsReadBeforeTheOtherOneGoes(t *testing.T) {
 func TestStory_ACopyOfAWorkerThatWasGivenUpStaysNamedWhileTheOtherOneIsBad(t *testing.T) {
 	p := filled(t, 1014, 3)
 	drained := p.other()
-	require.NotNil(t, ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(drained.name)}).Job)
-	require.True(t, p.story.world.RunUntil(func() bool { return len(drained.data.Volumes.States()) == 0 }, 5*time.Minute))
+	require.NotNil(t, ask[*messages.StartJobReply](p, gatewayPath,
+		&messages.DrainWorker{Header: p.header(), Node: string(drained.name)}).Job)
+	require.True(t,
+		p.story.world.RunUntil(func() bool { return len(drained.data.Volumes.States()) == 0 }, 5*time.Minute))
 	liar, away := p.story.master(), p.other()
 	var row *messages.VolumeRow
 	for _, v := range p.catalogRows() {
@@ -194,12 +207,16 @@ func TestStory_ACopyOfAWorkerThatWasGivenUpStaysNamedWhileTheOtherOneIsBad(t *te
 		}
 	}
 	require.NotNil(t, row)
-	require.True(t, len(row.Members) == 2 && memberOn(row, liar).GetVerified() && memberOn(row, away).GetVerified(), "%v", row)
+	require.True(t, len(row.Members) == 2 && memberOn(row, liar).GetVerified() && memberOn(row, away).GetVerified(),
+		"%v", row)
 	p.host = liar
 	p.noScrub()
-	require.NoError(t, liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+2000))
+	require.NoError(t,
+		liar.node.FS().Damage(fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+2000))
 	away.turnOff(false)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.stateOf(away) == messages.WorkerState_DECOMMISSIONED }, time.Minute))
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return p.stateOf(away) == messages.WorkerState_DECOMMISSIONED
+	}, time.Minute))
 	p.story.world.Run(time.Minute)
 	now, _ := liar.catalog.Volume(row.Id)
 	assert.True(t, memberOn(now, liar).GetDamaged(), "it was read before the other one was to go: %v", now)
@@ -218,7 +235,8 @@ func TestStory_TheOnlyCopyThatIsGoneIsNotAwaited(t *testing.T) {
 	p.waitReady()
 	var found []*messages.AffectedFile
 	require.True(t, p.story.world.RunUntil(func() bool {
-		r := ask[*messages.FindAffectedReply](p, gatewayPath, &messages.FindAffected{Header: p.header(), Rows: 1000, Limit: 10})
+		r := ask[*messages.FindAffectedReply](p, gatewayPath,
+			&messages.FindAffected{Header: p.header(), Rows: 1000, Limit: 10})
 		found = r.Files
 		return len(found) == 1 && found[0].State == messages.ContentState_CONTENT_DAMAGED
 	}, time.Minute), "it is stranded until a worker is back that is here already: %v", found)

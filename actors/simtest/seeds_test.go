@@ -15,7 +15,10 @@ import (
 
 // storm is the standard run: every fault, a few at a time.
 func storm(seed uint64) Params {
-	return Params{Seed: seed, Log: replayLog(), Trace: replayTrace(), Clients: 3, Operations: 25, Horizon: 6 * time.Second, Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2}
+	return Params{
+		Seed: seed, Log: replayLog(), Trace: replayTrace(), Clients: 3, Operations: 25, Horizon: 6 * time.Second,
+		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2,
+	}
 }
 
 // The number of fresh seeds is TIERCEL_SEEDS (default 200) from TIERCEL_SEED
@@ -66,8 +69,8 @@ func cluster(seed uint64) Params {
 		nodes = 20
 	}
 	return Params{
-		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 25, Horizon: 12 * time.Second,
-		Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
+		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 25,
+		Horizon: 12 * time.Second, Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
 	}
 }
 
@@ -93,7 +96,8 @@ func TestClusterSeeds(t *testing.T) {
 }
 
 func replayCluster(seed uint64) string {
-	return fmt.Sprintf("replay with: TIERCEL_SEED=%d TIERCEL_SEEDS=1 go test ./actors/simtest -run TestClusterSeeds -v", seed)
+	return fmt.Sprintf("replay with: TIERCEL_SEED=%d TIERCEL_SEEDS=1 go test ./actors/simtest -run TestClusterSeeds -v",
+		seed)
 }
 
 func replayLog() *slog.Logger {

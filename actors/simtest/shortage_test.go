@@ -24,19 +24,25 @@ func TestStory_ADrainSaysWhatTheClusterCannotGiveThenAndTheStatusKeepsSayingIt(t
 	require.Empty(t, p.status().Warnings)
 	lacks := func(warnings []string, when string) {
 		all := strings.Join(warnings, "\n")
-		assert.Contains(t, all, "the critical tier asks for 3 copies on hosts of their own, and there are workers on 2", when)
+		assert.Contains(t, all,
+			"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2", when)
 		assert.Contains(t, all, "no other node takes over by itself", when)
 		assert.Len(t, warnings, 2, when)
 	}
-	r := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(leaves.name), DryRun: true})
+	r := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{
+		Header: p.header(), Node: string(leaves.name), DryRun: true,
+	})
 	require.Nil(t, r.Error)
 	lacks(r.Warnings, "a dry run")
 	assert.Empty(t, p.status().Warnings, "it has done nothing")
-	r = ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(leaves.name)})
+	r = ask[*messages.StartJobReply](p, gatewayPath,
+		&messages.DrainWorker{Header: p.header(), Node: string(leaves.name)})
 	require.NotNil(t, r.Job)
 	lacks(r.Warnings, "a drain")
 	lacks(warning.Texts(p.status().Warnings), "while it is drained")
-	again := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{Header: p.header(), Node: string(leaves.name), Cancel: true})
+	again := ask[*messages.StartJobReply](p, gatewayPath, &messages.DrainWorker{
+		Header: p.header(), Node: string(leaves.name), Cancel: true,
+	})
 	require.Nil(t, again.Error)
 	assert.Empty(t, p.status().Warnings, "it stays")
 }
@@ -54,7 +60,9 @@ func TestStory_AChangedTierNamesItsJobAndWhatTheClusterCannotGive(t *testing.T) 
 	}
 	ends := func(id uint64) {
 		require.True(t, p.story.world.RunUntil(func() bool {
-			return slices.ContainsFunc(p.jobs(messages.JobKind_ADAPT), func(j *messages.JobRow) bool { return j.Id == id && j.State == messages.JobState_DONE })
+			return slices.ContainsFunc(p.jobs(messages.JobKind_ADAPT), func(j *messages.JobRow) bool {
+				return j.Id == id && j.State == messages.JobState_DONE
+			})
 		}, time.Minute))
 	}
 	more := set(3)
@@ -71,7 +79,8 @@ func TestStory_AChangedTierNamesItsJobAndWhatTheClusterCannotGive(t *testing.T) 
 
 	tooMany := set(5)
 	require.Len(t, tooMany.Warnings, 1)
-	assert.Contains(t, tooMany.Warnings[0], "the important tier asks for 5 copies on hosts of their own, and there are workers on 3")
+	assert.Contains(t, tooMany.Warnings[0],
+		"the important tier asks for 5 copies on hosts of their own, and there are workers on 3")
 	assert.Equal(t, tooMany.Warnings, warning.Texts(p.status().Warnings))
 	ends(tooMany.Job)
 	p.wholeAgain("as many as there are")
@@ -93,10 +102,13 @@ func TestStory_ATierThatIsChangedWhileTheLeadGoesElsewhereIsChanged(t *testing.T
 		p.story.world.Run(time.Duration(round) * 100 * time.Microsecond)
 		copies := uint32(1 + round%3)
 		r := ask[*messages.ChangeClusterReply](p, gatewayPath, &messages.ChangeTier{
-			Header: p.header(), CopiesAsked: true, Tier: &messages.TierRow{Tier: 2, Copies: copies, Prefixes: []string{"/sessions/"}},
+			Header: p.header(), CopiesAsked: true,
+			Tier: &messages.TierRow{Tier: 2, Copies: copies, Prefixes: []string{"/sessions/"}},
 		})
 		require.Nil(t, r.Error, "round %d", round)
-		require.Equal(t, copies, r.Cluster.Tiers[slices.IndexFunc(r.Cluster.Tiers, func(row *messages.TierRow) bool { return row.Tier == 2 })].Copies)
+		require.Equal(t, copies,
+			r.Cluster.Tiers[slices.IndexFunc(r.Cluster.Tiers,
+				func(row *messages.TierRow) bool { return row.Tier == 2 })].Copies)
 		require.True(t, p.story.world.RunUntil(func() bool { return p.story.master() == next }, time.Minute))
 	}
 	require.Empty(t, p.story.bad)
@@ -116,10 +128,14 @@ func TestStory_AWorkerThatFallsSilentIsNamedUntilItIsBack(t *testing.T) {
 	gone.turnOff(false)
 	named := func() bool {
 		s = p.status()
-		return strings.Contains(strings.Join(warning.Texts(s.Warnings), "\n"), "no heartbeat from "+string(gone.name)+"; start them")
+		return strings.Contains(strings.Join(warning.Texts(s.Warnings), "\n"),
+			"no heartbeat from "+string(gone.name)+"; start them")
 	}
 	require.True(t, p.story.world.RunUntil(named, time.Minute))
 	assert.Equal(t, "degraded", s.State)
 	gone.turnOn()
-	require.True(t, p.story.world.RunUntil(func() bool { s := p.status(); return len(s.Warnings) == 0 && s.State == "healthy" }, time.Minute))
+	require.True(t, p.story.world.RunUntil(func() bool {
+		s := p.status()
+		return len(s.Warnings) == 0 && s.State == "healthy"
+	}, time.Minute))
 }

@@ -24,7 +24,8 @@ func TestStory_WritesLeaveASlowDiskAlone(t *testing.T) {
 			p.host = p.story.hosts[(i+1)%5]
 			stored := map[string]string{}
 			write := func(span time.Duration) (slowest time.Duration) {
-				for ends := p.story.world.Elapsed() + span; p.story.world.Elapsed() < ends; p.story.world.Run(20 * time.Millisecond) {
+				for ends := p.story.world.Elapsed() +
+					span; p.story.world.Elapsed() < ends; p.story.world.Run(20 * time.Millisecond) {
 					for _, dir := range []string{"/models", "/sessions", "/cache"} {
 						path, value := fmt.Sprintf("%s/%d", dir, len(stored)), fmt.Sprint("value ", len(stored))
 						began := p.story.world.Elapsed()
@@ -45,7 +46,8 @@ func TestStory_WritesLeaveASlowDiskAlone(t *testing.T) {
 			t.Logf("slowest write before %v, then %v, in the end %v", before, during, after)
 			assert.Less(t, after, delay, "no write waits for the slow disk any more")
 			s := status()
-			assert.Contains(t, strings.Join(warning.Texts(s.Warnings), "\n"), "the disk of "+string(slow.name)+" (making a write durable takes ")
+			assert.Contains(t, strings.Join(warning.Texts(s.Warnings), "\n"),
+				"the disk of "+string(slow.name)+" (making a write durable takes ")
 			assert.Equal(t, "degraded", s.State)
 			assert.NotEqual(t, slow, p.story.master(), "every write would wait for the master's disk")
 			p.story.world.Run(lasts + 30*time.Second)
@@ -88,7 +90,8 @@ func TestStory_OfThreeNodesASlowOneHoldsUpOnlyWhatNeedsACopyOnEach(t *testing.T)
 	assert.GreaterOrEqual(t, slowest("/models/"), delay, "three copies: a slow one is better than none")
 
 	r := ask[*messages.ChangeClusterReply](p, gatewayPath, &messages.ChangeTier{
-		Header: p.header(), CopiesAsked: true, Tier: &messages.TierRow{Tier: 1, Copies: 2, Prefixes: []string{"/models/"}},
+		Header: p.header(), CopiesAsked: true,
+		Tier: &messages.TierRow{Tier: 1, Copies: 2, Prefixes: []string{"/models/"}},
 	})
 	require.Nil(t, r.Error)
 	p.story.world.Run(5 * time.Second)
@@ -96,7 +99,8 @@ func TestStory_OfThreeNodesASlowOneHoldsUpOnlyWhatNeedsACopyOnEach(t *testing.T)
 
 	slow.node.SlowDisk(0, 0)
 	leads := func() bool { return p.story.master() == slow }
-	assert.True(t, p.story.world.RunUntil(leads, 5*time.Minute), "it was the best candidate, and is it again when its disk is fast")
+	assert.True(t, p.story.world.RunUntil(leads, 5*time.Minute),
+		"it was the best candidate, and is it again when its disk is fast")
 	require.Empty(t, p.story.bad)
 }
 

@@ -17,10 +17,11 @@ import (
 // sequence that was used before.
 func repeat(p *probe, session, sequence, lowWater uint64, kind *messages.PutFile) *messages.CommandResult {
 	p.t.Helper()
-	reply := ask[*messages.CommitReply](p, "node/master/coordinator", &messages.Commit{Header: p.header(), Commands: []*messages.Command{{
-		Proposal: 1000 + p.next, Session: session, Sequence: sequence, LowWater: lowWater,
-		Kind: &messages.Command_PutFile{PutFile: kind},
-	}}})
+	reply := ask[*messages.CommitReply](p, "node/master/coordinator", &messages.Commit{Header: p.header(),
+		Commands: []*messages.Command{{
+			Proposal: 1000 + p.next, Session: session, Sequence: sequence, LowWater: lowWater,
+			Kind: &messages.Command_PutFile{PutFile: kind},
+		}}})
 	require.Len(p.t, reply.Outcomes, 1)
 	require.NotNil(p.t, reply.Outcomes[0].Result)
 	return reply.Outcomes[0].Result
@@ -28,9 +29,13 @@ func repeat(p *probe, session, sequence, lowWater uint64, kind *messages.PutFile
 
 // openSession opens a session of a gateway on another node.
 func openSession(p *probe) uint64 {
-	reply := ask[*messages.CommitReply](p, "node/master/coordinator", &messages.Commit{Header: p.header(), Commands: []*messages.Command{{
-		Proposal: 7, Kind: &messages.Command_OpenSession{OpenSession: &messages.OpenSession{Node: "n-other", Incarnation: 1}},
-	}}})
+	reply := ask[*messages.CommitReply](p, "node/master/coordinator", &messages.Commit{Header: p.header(),
+		Commands: []*messages.Command{{
+			Proposal: 7,
+			Kind: &messages.Command_OpenSession{
+				OpenSession: &messages.OpenSession{Node: "n-other", Incarnation: 1},
+			},
+		}}})
 	return reply.Outcomes[0].Result.Id
 }
 
@@ -39,7 +44,8 @@ func extentsOf(p *probe, path, value string, cond *messages.Conditions) *message
 	r := p.put("/models/source", value, nil)
 	require.Nil(p.t, r.Error)
 	return &messages.PutFile{Extents: r.Row.Extents, File: &messages.FileAttributes{
-		Tenant: clientTenant, Path: path, Tier: r.Row.Tier, SizeBytes: r.Row.SizeBytes, Crc32C: r.Row.Crc32C, Conditions: cond,
+		Tenant: clientTenant, Path: path, Tier: r.Row.Tier, SizeBytes: r.Row.SizeBytes, Crc32C: r.Row.Crc32C,
+		Conditions: cond,
 	}}
 }
 
@@ -74,10 +80,13 @@ func TestStory_ARefusedConditionalWriteStaysRefused(t *testing.T) {
 	require.Nil(t, p.put("/models/a", "there", nil).Error)
 	cmd := extentsOf(p, "/models/a", "only if absent", &messages.Conditions{MustNotExist: true})
 	require.Equal(t, "precondition_failed", repeat(p, session, 1, 0, cmd).Code)
-	deleted := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{Header: p.header(), Tenant: clientTenant, Path: "/models/a"})
+	deleted := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
+		Header: p.header(), Tenant: clientTenant, Path: "/models/a",
+	})
 	require.Nil(t, deleted.Error)
 
-	assert.Equal(t, "precondition_failed", repeat(p, session, 1, 0, cmd).Code, "its answer was given; the same sequence gets it again")
+	assert.Equal(t, "precondition_failed", repeat(p, session, 1, 0, cmd).Code,
+		"its answer was given; the same sequence gets it again")
 	assert.Empty(t, p.value("/models/a"))
 }
 
@@ -178,7 +187,9 @@ func TestStory_TheLogMayFailWhileASnapshotIsTaken(t *testing.T) {
 	for round := range 40 {
 		p := newProbe(t, 30)
 		underWay := func() bool {
-			return slices.ContainsFunc(p.host.node.FS().Names(), func(name string) bool { return strings.HasPrefix(name, "tmp/") })
+			return slices.ContainsFunc(p.host.node.FS().Names(), func(name string) bool {
+				return strings.HasPrefix(name, "tmp/")
+			})
 		}
 		writes := 0
 		for ; !underWay(); writes++ {

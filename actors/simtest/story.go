@@ -113,7 +113,8 @@ func Run(p Params) Outcome {
 // newStory makes an empty world.
 func newStory(p Params) *story {
 	s := &story{
-		params: p, fired: make(map[string]int), values: values{byContent: make(map[contentKey]string)}, seen: make(map[string]bool), lied: make(map[uint64]string),
+		params: p, fired: make(map[string]int), values: values{byContent: make(map[contentKey]string)},
+		seen: make(map[string]bool), lied: make(map[uint64]string),
 		random: rand.New(rand.NewPCG(p.Seed, 0x6e6f6465)), watch: newWatched(),
 	}
 	var log slog.Handler = slog.DiscardHandler
@@ -253,7 +254,10 @@ func (r *reader) Receive(ctx *runtime.Context, msg any) {
 		r.story.clientDone()
 		return
 	}
-	r.now = &step{op: operation{client: r.number, in: input{kind: opGet, group: r.next / 2, path: r.next % 2}, call: int64(r.story.world.Elapsed())}}
+	r.now = &step{op: operation{
+		client: r.number, in: input{kind: opGet, group: r.next / 2, path: r.next % 2},
+		call: int64(r.story.world.Elapsed()),
+	}}
 	r.next++
 	r.send(ctx)
 }

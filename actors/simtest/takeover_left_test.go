@@ -46,7 +46,9 @@ func TestTakeOver_ThePlanSaysWhatOnlyTheMembersLeftBehindHold(t *testing.T) {
 		require.True(t, there, path)
 		if slices.ContainsFunc(row.Extents, func(e *messages.Extent) bool {
 			v, _ := cat.Volume(e.Volume)
-			return !slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool { return m.Node == string(standby.name) })
+			return !slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool {
+				return m.Node == string(standby.name)
+			})
 		}) {
 			want++
 		}

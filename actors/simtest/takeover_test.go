@@ -84,18 +84,21 @@ func TestStory_AStandbyTakesOverByHandAndNothingCriticalIsLost(t *testing.T) {
 		// The old master wakes up, meets the new generation and ends.
 		old.gone = false
 		old.node.Restart()
-		require.True(t, p.story.world.RunUntil(func() bool { return !old.node.Up() }, 30*time.Second), "seed %d: %s", seed, p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool { return !old.node.Up() }, 30*time.Second), "seed %d: %s",
+			seed, p.story.state())
 		assert.Equal(t, model.CodeStaleEpoch, model.CodeOf(old.node.Halted()), "seed %d: %v", seed, old.node.Halted())
 		old.turnOff(false)
 
 		// Started with --join it is a new node; what it had lies in quarantine.
 		back := p.story.addHostWith(old.node.FS())
-		require.True(t, p.story.world.RunUntil(func() bool { return back.ready && p.story.serving() }, 30*time.Second), "seed %d: %s", seed, p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool { return back.ready && p.story.serving() }, 30*time.Second),
+			"seed %d: %s", seed, p.story.state())
 		aside := strings.Join(back.node.FS().Names(), "\n")
 		for _, want := range []string{"/node.yaml", "/reason.txt", "/log/", "/snapshots/"} {
 			assert.Contains(t, aside, fmt.Sprintf("quarantine/superseded-2-%016x%s", done.Superseded[0], want))
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return p.story.standby() == back }, 30*time.Second), "it stands by")
+		require.True(t, p.story.world.RunUntil(func() bool { return p.story.standby() == back }, 30*time.Second),
+			"it stands by")
 		require.Nil(t, p.put("/models/both", "both", nil).Error)
 		assert.Equal(t, "both", p.value("/models/both"))
 		for _, path := range acked {
@@ -114,7 +117,9 @@ func TestStory_TierOneWaitsForTheStandbyAndTierThreeDoesNot(t *testing.T) {
 	require.Nil(t, p.put("/models/a", "a", nil).Error)
 	// Content still reaches the standby's worker, the log does not: everything it says
 	// about the log is lost on its way back.
-	p.story.world.SetDelay(standby.name, master.name, sim.Span{Min: 150 * time.Millisecond, Max: 150 * time.Millisecond})
+	p.story.world.SetDelay(standby.name, master.name, sim.Span{
+		Min: 150 * time.Millisecond, Max: 150 * time.Millisecond,
+	})
 	p.got = nil
 	began := p.story.world.Now()
 	p.sendTier("/models/b", "critical", model.TierCritical)
@@ -140,7 +145,8 @@ func TestStory_WithoutItsStandbyTierOneIsRefusedAndTheRestGoesOn(t *testing.T) {
 	standby := p.story.standby()
 	standby.turnOff(false)
 	p.story.world.Run(2 * masterHeartbeatInterval)
-	require.Nil(t, ask[*messages.PutReply](p, gatewayPath, p.tierPut("/models/c", "rebuildable", model.TierRebuildable)).Error)
+	require.Nil(t,
+		ask[*messages.PutReply](p, gatewayPath, p.tierPut("/models/c", "rebuildable", model.TierRebuildable)).Error)
 	// The third node stands by as soon as the first is degraded.
 	require.Nil(t, p.put("/models/b", "critical", nil).Error)
 	assert.NotEqual(t, standby, p.story.standby())
@@ -181,10 +187,13 @@ func TestStory_AWorkerThatHoldsNoLogGoesOnInTheNewGeneration(t *testing.T) {
 			p.story.world.Run(time.Second)
 			plain.turnOn()
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return plain.ready && plain.data.Dir.Identity().Generation == 2 }, 30*time.Second), "%s", p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool {
+			return plain.ready && plain.data.Dir.Identity().Generation == 2
+		}, 30*time.Second), "%s", p.story.state())
 		assert.Equal(t, "a", p.value("/models/a"))
 		require.Nil(t, p.put("/models/b", "on two workers", nil).Error)
-		require.True(t, p.story.world.RunUntil(func() bool { return p.story.standby() == plain }, 30*time.Second), "it stands by")
+		require.True(t, p.story.world.RunUntil(func() bool { return p.story.standby() == plain }, 30*time.Second),
+			"it stands by")
 
 		// A restart finds its generation on disk.
 		plain.turnOff(true)

@@ -30,6 +30,7 @@ func (s *story) checkVersion() {
 		stand = upgrade.Of(m.catalog.Cluster(), nodes, rows)
 		return stand.Version == stand.Known
 	}, 30*time.Second) {
-		s.violate("the cluster works as version %d, though all of its nodes know version %d", stand.Version, stand.Known)
+		s.violate("the cluster works as version %d, though all of its nodes know version %d",
+			stand.Version, stand.Known)
 	}
 }

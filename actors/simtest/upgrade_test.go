@@ -34,7 +34,8 @@ func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
 		// A copy asks for its source to be unchanged, which older nodes cannot judge.
 		source, there := p.host.catalog.Stat(clientTenant, paths[0])
 		require.True(t, there)
-		require.Nil(t, p.put("/models/copied-"+string(h.name), "x", &messages.Conditions{Source: paths[0], SourceVersion: source.Version}).Error)
+		require.Nil(t, p.put("/models/copied-"+string(h.name), "x",
+			&messages.Conditions{Source: paths[0], SourceVersion: source.Version}).Error)
 		if i < 2 {
 			p.story.world.Run(5 * time.Second)
 			require.EqualValues(t, 1, p.story.version(), "%s is not upgraded yet", p.story.hosts[2].name)
@@ -62,7 +63,8 @@ func TestStory_AnOperatorHoldsTheVersionBack(t *testing.T) {
 	hold := func(yes bool) {
 		settings := proto.CloneOf(p.story.master().catalog.Cluster().Settings)
 		settings.HoldVersion = yes
-		require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath, &messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
+		require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath,
+			&messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
 	}
 	hold(true)
 	for _, h := range p.story.hosts {

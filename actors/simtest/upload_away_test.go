@@ -21,7 +21,9 @@ func TestStory_AnUploadOfANodeThatWasAwayForLongIsToBeSentAgain(t *testing.T) {
 	upload := p.openUpload("/models/large", 300_000)
 	require.Nil(t, p.tryPart(upload, 0, 100_000))
 	p.host.node.Pause(14 * heartbeatInterval)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.stateOf(p.host) == messages.WorkerState_DECOMMISSIONED }, time.Minute))
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return p.stateOf(p.host) == messages.WorkerState_DECOMMISSIONED
+	}, time.Minute))
 	p.story.world.Run(5 * heartbeatInterval)
 	err := p.tryPart(upload, 1, 100_000)
 	require.NotNil(t, err)
@@ -51,7 +53,8 @@ func TestStory_AnUploadThatBeganUnheardIsGivenUp(t *testing.T) {
 	require.True(t, p.story.world.RunUntil(func() bool { return len(p.got) > 0 }, 5*time.Second))
 	reply, ok := p.got[0].(*messages.UploadPartReply)
 	require.True(t, ok, "%T", p.got[0])
-	require.Equal(t, string(model.CodeUnavailable), reply.Error.GetCode(), "a part that is not heard of stores nothing: %v", reply)
+	require.Equal(t, string(model.CodeUnavailable), reply.Error.GetCode(),
+		"a part that is not heard of stores nothing: %v", reply)
 
 	require.Equal(t, master.name, p.story.master().name, "it has not been away")
 	require.True(t, p.story.world.RunUntil(func() bool { return !staged() }, 20*time.Second), "what was staged stays")

@@ -19,7 +19,8 @@ import (
 func (p *probe) keepVersions(prefix string, seconds uint64) {
 	p.t.Helper()
 	rule := &messages.SetVersioning{
-		Tenant: clientTenant, Prefix: prefix, State: messages.VersioningState_VERSIONING_ENABLED, SetKeep: true, KeepSeconds: seconds,
+		Tenant: clientTenant, Prefix: prefix, State: messages.VersioningState_VERSIONING_ENABLED, SetKeep: true,
+		KeepSeconds: seconds,
 	}
 	edit := &messages.EditVersions{Header: p.header(), Kind: &messages.EditVersions_Rule{Rule: rule}}
 	require.Nil(p.t, ask[*messages.MutationReply](p, gatewayPath, edit).Error)
@@ -75,7 +76,8 @@ func TestStory_OldVersionsOutliveFailoversAndCompactionUntilTheyExpire(t *testin
 	p.keepVersions("/models/", 3600)
 	p.story.master().node.SetWallClock(48 * time.Hour)
 	p.story.world.Run(70 * time.Second)
-	assert.Equal(t, []string{"a2", "a1", "a0", "b2", "b1", "b0"}, all(), "one version for each write; a wrong date expires none")
+	assert.Equal(t, []string{"a2", "a1", "a0", "b2", "b1", "b0"}, all(),
+		"one version for each write; a wrong date expires none")
 	p.keepVersions("/models/", 5)
 	p.story.world.Run(30 * time.Second)
 	assert.Equal(t, []string{"a2", "b2"}, all())
@@ -114,7 +116,8 @@ func TestStory_AMultipartUploadEndsOnceAndLeavesNothingBehind(t *testing.T) {
 	assert.Len(t, won, 3, "each request wins now and then: %v", won)
 	settings := proto.CloneOf(p.story.master().catalog.Cluster().Settings)
 	settings.UploadExpirySeconds = 10
-	require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath, &messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
+	require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath,
+		&messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
 	p.story.world.Run(90 * time.Second)
 	left, _ := p.valuesOf(&messages.List{Prefix: model.RecordsDir})
 	assert.Empty(t, left, "parts are left")
@@ -129,7 +132,8 @@ func (p *probe) beginRace(path, id string) (requests []messages.Headed) {
 		requests = append(requests, &messages.Compose{Header: p.header(), Compose: &messages.ComposeFile{
 			Directory: model.PartsDir + id, Parts: []*messages.ComposePart{{Name: name, Version: row.Version}},
 			File: &messages.FileAttributes{
-				Tenant: clientTenant, Path: path, Tier: row.Tier, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, Conditions: open,
+				Tenant: clientTenant, Path: path, Tier: row.Tier, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
+				Conditions: open,
 			},
 		}})
 	}
@@ -137,7 +141,8 @@ func (p *probe) beginRace(path, id string) (requests []messages.Headed) {
 	return append(requests,
 		&messages.Delete{Header: p.header(), Tenant: clientTenant, Path: open.Source},
 		&messages.Put{Header: p.header(), Body: late, File: &messages.FileAttributes{
-			Tenant: clientTenant, Path: model.PartsDir + id + "/3", SizeBytes: 100, Crc32C: crcOf(late), Conditions: open,
+			Tenant: clientTenant, Path: model.PartsDir + id + "/3", SizeBytes: 100, Crc32C: crcOf(late),
+			Conditions: open,
 		}})
 }
 

@@ -17,9 +17,12 @@ import (
 func TestStory_TheLogWarnsOnlyWhereSomebodyHasToAct(t *testing.T) {
 	var log bytes.Buffer
 	warnings := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	p := newProbeWith(t, Params{Seed: 740, Nodes: 2, Still: true, NoArchive: true, Log: warnings}, func(p *probe) { p.join("ssd") })
+	p := newProbeWith(t, Params{
+		Seed: 740, Nodes: 2, Still: true, NoArchive: true, Log: warnings,
+	}, func(p *probe) { p.join("ssd") })
 	write := func(span time.Duration) {
-		for ends := p.story.world.Elapsed() + span; p.story.world.Elapsed() < ends; p.story.world.Run(50 * time.Millisecond) {
+		for ends := p.story.world.Elapsed() +
+			span; p.story.world.Elapsed() < ends; p.story.world.Run(50 * time.Millisecond) {
 			for _, dir := range tierDirs[1:] {
 				value := fmt.Sprint("at ", p.story.world.Elapsed())
 				require.Nil(t, p.put(dir+value, value, nil).Error)

@@ -43,12 +43,16 @@ func TestStory_AVoterWhoseLogWasWipedDoesNotVoteUnderItsOldID(t *testing.T) {
 			left := victim.node.FS().Names()
 			for range 2 { // the first try leaves nothing behind that the second would take for a log
 				victim.node.Restart()
-				require.True(t, p.story.world.RunUntil(func() bool { return !victim.node.Up() }, 10*time.Second), "%v: %s votes again", dirs, victim.name)
-				require.Equal(t, model.CodeCorrupt, model.CodeOf(victim.node.Halted()), "%v: %v", dirs, victim.node.Halted())
-				require.Equal(t, left, victim.node.FS().Names(), "%v of %s: what begins anew would be taken for its log", dirs, victim.name)
+				require.True(t, p.story.world.RunUntil(func() bool { return !victim.node.Up() }, 10*time.Second),
+					"%v: %s votes again", dirs, victim.name)
+				require.Equal(t, model.CodeCorrupt, model.CodeOf(victim.node.Halted()), "%v: %v", dirs,
+					victim.node.Halted())
+				require.Equal(t, left, victim.node.FS().Names(),
+					"%v of %s: what begins anew would be taken for its log", dirs, victim.name)
 			}
 			_, err := actors.TakeOver(victim.node.FS(), randomReader{p.story.random}, false)
-			assert.Equal(t, model.CodeConflict, model.CodeOf(err), "%v of %s: there is no log to take over with: %v", dirs, victim.name, err)
+			assert.Equal(t, model.CodeConflict, model.CodeOf(err),
+				"%v of %s: there is no log to take over with: %v", dirs, victim.name, err)
 			assert.ErrorContains(t, err, dirs[0]+"/ is empty")
 			for _, h := range p.story.living() {
 				p.host = h
@@ -77,9 +81,12 @@ func TestStory_AVoterThatLostItsLogComesBackWithItsVolumesAndVotesUnderAnotherID
 		victim.turnOn()
 		votes := func(h *host) bool {
 			m := p.story.master()
-			return m != nil && m.conf != nil && h.data != nil && slices.Contains(m.conf().Voters, h.data.Dir.Identity().RaftID)
+			return m != nil && m.conf != nil && h.data != nil &&
+				slices.Contains(m.conf().Voters, h.data.Dir.Identity().RaftID)
 		}
-		require.True(t, p.story.world.RunUntil(func() bool { return votes(victim) && len(p.story.master().conf().Voters) == 3 }, 2*time.Minute), "%s", p.story.state())
+		require.True(t, p.story.world.RunUntil(func() bool {
+			return votes(victim) && len(p.story.master().conf().Voters) == 3
+		}, 2*time.Minute), "%s", p.story.state())
 		assert.NotEqual(t, old, victim.data.Dir.Identity().RaftID)
 		assert.NotContains(t, p.story.master().conf().Voters, old)
 

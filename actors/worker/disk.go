@@ -46,7 +46,8 @@ func (w *Worker) diskFailed(ctx *runtime.Context, volume uint64, cause string) {
 	d.failures[volume] = now
 	d.since = now
 	if len(d.failures) >= failingVolumes && d.failing == "" {
-		d.failing = fmt.Sprintf("%d volumes met errors of the disk within %v, the last: %s", len(d.failures), failingWithin, cause)
+		d.failing = fmt.Sprintf("%d volumes met errors of the disk within %v, the last: %s", len(d.failures),
+			failingWithin, cause)
 		ctx.Log().Error("the disk is failing; it accepts no new data", "cause", d.failing)
 	}
 }
@@ -78,7 +79,8 @@ func (w *Worker) restoreFiles(ctx *runtime.Context, missing []model.VolumeID) {
 			restored, err := volumes.RestoreFiles(id)
 			switch {
 			case err != nil:
-				log.Error("a file of a volume was deleted or cut while this node used it, and its content is gone here", "volume", id, "error", err)
+				log.Error("a file of a volume was deleted or cut while this node used it, and its content is gone here",
+					"volume", id, "error", err)
 			case restored:
 				log.Warn("a file of a volume was deleted while this node used it; it was put back", "volume", id)
 			}
@@ -109,7 +111,10 @@ func (w *Worker) readCapacity(ctx *runtime.Context, extra bool) {
 	w.disk.probing = w.disk.probing || probe
 	w.atDisk(ctx, func() any {
 		total, free, err := fs.Usage()
-		r := &capacityRead{total: total, free: free, used: volumes.Bytes(), err: err, probed: probe, disk: readDisk(busy), extra: extra}
+		r := &capacityRead{
+			total: total, free: free, used: volumes.Bytes(), err: err, probed: probe,
+			disk: readDisk(busy), extra: extra,
+		}
 		if probe {
 			r.probeErr = datadir.ProbeDisk(fs)
 		}
@@ -153,7 +158,8 @@ func (w *Worker) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 
 func (w *Worker) capacityReport(ctx *runtime.Context, m *capacityRead, states []volume.State) *messages.CapacityReport {
 	total, free := uint64(max(m.total, 0)), uint64(max(m.free, 0))
-	wholeTotal, wholeWritable := total, writableBytes(total, free, w.cfg.ReserveBytes, w.settings.GetReadOnlyUsedShare())
+	wholeTotal, wholeWritable :=
+		total, writableBytes(total, free, w.cfg.ReserveBytes, w.settings.GetReadOnlyUsedShare())
 	if cap := w.cfg.CapacityBytes; cap != 0 && cap < total {
 		total = cap
 		free = min(free, cap-min(cap, uint64(m.used)))

@@ -27,7 +27,10 @@ func (w *Worker) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropC
 			"volume %d is being settled as replica generation %d; it stays", m.Volume, s.ask.ReplicaGen)})
 		return
 	case s.ask.ReplicaGen == m.ReplicaGen:
-		w.endSettle(ctx, s, &settled{ask: s.ask, end: s.end, err: model.Errorf(model.CodeConflict, "settle volume", "the copy of volume %d is dropped", m.Volume)})
+		w.endSettle(ctx, s, &settled{
+			ask: s.ask, end: s.end,
+			err: model.Errorf(model.CodeConflict, "settle volume", "the copy of volume %d is dropped", m.Volume),
+		})
 	}
 	state, here := w.cfg.Volumes.State(model.VolumeID(m.Volume))
 	named := here && state.ReplicaGen == m.ReplicaGen
@@ -54,7 +57,8 @@ func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {
 
 func (w *Worker) onDropped(ctx *runtime.Context, m *dropped) {
 	if m.err == nil {
-		ctx.Log().Info("a copy was dropped", "volume", m.ask.Volume, "replica_gen", m.ask.ReplicaGen, "set_aside", m.ask.SetAside, "cause", m.ask.Cause)
+		ctx.Log().Info("a copy was dropped", "volume", m.ask.Volume, "replica_gen", m.ask.ReplicaGen,
+			"set_aside", m.ask.SetAside, "cause", m.ask.Cause)
 		w.readCapacity(ctx, true) // report the freed space at once
 	}
 	w.noteDisk(ctx, m.ask.Volume, m.err)

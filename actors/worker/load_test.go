@@ -15,9 +15,11 @@ func TestLoad_IsWhatTheSystemCountsAndElseWhatTheVolumesDid(t *testing.T) {
 		want      float64
 	}
 	for name, reports := range map[string][]report{
-		"no counter":                   {{200, diskCounter{}, 0.2}, {0, diskCounter{}, 0}, {3000, diskCounter{}, 1}},
-		"the counter wins":             {{200, counted(10_000), 0.2}, {200, counted(10_900), 0.9}, {0, counted(10_900), 0}},
-		"it comes and goes":            {{0, counted(100), 0}, {300, diskCounter{}, 0.3}, {300, counted(5000), 0.3}, {300, counted(5100), 0.1}},
+		"no counter": {{200, diskCounter{}, 0.2}, {0, diskCounter{}, 0}, {3000, diskCounter{}, 1}},
+		"the counter wins": {{200, counted(10_000), 0.2}, {200, counted(10_900), 0.9},
+			{0, counted(10_900), 0}},
+		"it comes and goes": {{0, counted(100), 0}, {300, diskCounter{}, 0.3}, {300, counted(5000), 0.3},
+			{300, counted(5100), 0.1}},
 		"it began anew":                {{0, counted(100), 0}, {300, counted(20), 0.3}},
 		"more than the time there was": {{0, counted(100), 0}, {0, counted(2000), 1}},
 	} {

@@ -30,7 +30,8 @@ func (w *Worker) onOrder(ctx *runtime.Context, m orderMessage) {
 	epoch := model.Epoch{Generation: m.GetHeader().GetEpochGeneration(), Term: m.GetHeader().GetEpochTerm()}
 	switch {
 	case epoch.Less(w.epoch):
-		w.refuse(ctx, o, model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
+		w.refuse(ctx, o,
+			model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
 	case epoch == w.epoch && !w.raising:
 		w.obey(ctx, o)
 	case len(w.orders) >= maxOrders:
@@ -82,7 +83,8 @@ func (w *Worker) again(ctx *runtime.Context, o order) {
 	epoch := model.Epoch{Generation: h.GetEpochGeneration(), Term: h.GetEpochTerm()}
 	switch {
 	case epoch.Less(w.epoch):
-		w.refuse(ctx, o, model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
+		w.refuse(ctx, o,
+			model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
 	case epoch == w.epoch && !w.raising:
 		w.obey(ctx, o)
 	default:
@@ -120,14 +122,20 @@ func (w *Worker) refuse(ctx *runtime.Context, o order, err error) {
 	case *messages.OpenVolume:
 		ctx.Send(o.from, w.openReply(ctx, m, err))
 	case *messages.FenceVolume:
-		ctx.Send(o.from, &messages.FenceVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node, Error: e})
+		ctx.Send(o.from, &messages.FenceVolumeReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node, Error: e,
+		})
 	case *messages.SettleVolume:
 		w.settleReply(ctx, o.from, m.Header, &settled{ask: m, err: err})
 	case *messages.DropCopy:
-		ctx.Send(o.from, &messages.DropCopyReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node, Error: e})
+		ctx.Send(o.from, &messages.DropCopyReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node, Error: e,
+		})
 	case *messages.VerifyCopy:
 		w.verified(ctx, &verifyAsk{o.from, m}, err)
 	case *messages.ScrubCopies:
-		ctx.Send(o.from, &messages.ScrubCopiesReply{Header: messages.ReplyHeader(m.Header), Job: m.Job, Node: node, Error: e})
+		ctx.Send(o.from, &messages.ScrubCopiesReply{
+			Header: messages.ReplyHeader(m.Header), Job: m.Job, Node: node, Error: e,
+		})
 	}
 }

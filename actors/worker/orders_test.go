@@ -117,7 +117,8 @@ func TestWorker_WhatIsAcknowledgedLiesBelowTheFenceAndNothingComesAfterIt(t *tes
 				refused++
 			default:
 				acknowledged++
-				assert.LessOrEqual(t, endOf(m.Items[0].Extent), fenced.Watermark, "seed %d: it is cut off with the end of the volume", seed)
+				assert.LessOrEqual(t, endOf(m.Items[0].Extent), fenced.Watermark,
+					"seed %d: it is cut off with the end of the volume", seed)
 			}
 		}
 		assert.Equal(t, fenced.Watermark, r.state().End, "seed %d: something was written after the fence", seed)
@@ -156,7 +157,9 @@ func TestWorker_ARestartedVolumeGoesOnInAHigherGenerationWhereItWasIntact(t *tes
 func TestWorker_OnlyTheCopyThatIsNamedIsDropped(t *testing.T) {
 	r := newRig(t, 1)
 	drop := func(replicaGen uint64) *messages.Error {
-		return ask[*messages.DropCopyReply](r, workerPath, &messages.DropCopy{Header: r.header(), Volume: 1, ReplicaGen: replicaGen}).Error
+		return ask[*messages.DropCopyReply](r, workerPath, &messages.DropCopy{
+			Header: r.header(), Volume: 1, ReplicaGen: replicaGen,
+		}).Error
 	}
 	require.Nil(t, r.open(1, 0).Error)
 	require.Nil(t, r.open(2, volume.DataStart).Error)

@@ -54,7 +54,9 @@ func (w *Worker) readsHang(ctx *runtime.Context) error {
 func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 	volumes, node := w.cfg.Volumes, string(ctx.Runtime().Node())
 	if err := w.readsHang(ctx); err != nil {
-		ctx.Reply(&messages.ReadExtentReply{Header: messages.ReplyHeader(m.Header), Node: node, Error: messages.FromError(err)})
+		ctx.Reply(&messages.ReadExtentReply{
+			Header: messages.ReplyHeader(m.Header), Node: node, Error: messages.FromError(err),
+		})
 		return
 	}
 	w.read(ctx, func() proto.Message {
@@ -62,9 +64,11 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 		var body []byte
 		var err error
 		if m.Aside {
-			body, err = volumes.ReadAside(model.VolumeID(e.GetVolume()), e.GetOffset(), e.GetRecordBytes(), e.GetHeaderCrc32C(), m.From, m.To)
+			body, err = volumes.ReadAside(model.VolumeID(e.GetVolume()), e.GetOffset(), e.GetRecordBytes(),
+				e.GetHeaderCrc32C(), m.From, m.To)
 		} else {
-			body, err = volumes.ReadBody(model.VolumeID(e.GetVolume()), e.GetOffset(), e.GetRecordBytes(), e.GetHeaderCrc32C(), m.From, m.To, nil)
+			body, err = volumes.ReadBody(model.VolumeID(e.GetVolume()), e.GetOffset(), e.GetRecordBytes(),
+				e.GetHeaderCrc32C(), m.From, m.To, nil)
 		}
 		return &messages.ReadExtentReply{
 			Header: messages.ReplyHeader(m.Header), Body: body, Node: node, Error: messages.FromError(err),
@@ -76,14 +80,17 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 func (w *Worker) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
 	volumes := w.cfg.Volumes
 	if err := w.readsHang(ctx); err != nil {
-		ctx.Reply(&messages.ReadVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Offset: m.Offset, Error: messages.FromError(err)})
+		ctx.Reply(&messages.ReadVolumeReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Offset: m.Offset, Error: messages.FromError(err),
+		})
 		return
 	}
 	w.read(ctx, func() proto.Message {
 		r := &messages.ReadVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Offset: m.Offset}
 		err := checkSource(volumes, m)
 		if err == nil {
-			r.Data, r.Watermark, err = volumes.ReadRaw(model.VolumeID(m.Volume), m.Offset, int(min(m.Bytes, pace.MaxPieceBytes)))
+			r.Data, r.Watermark, err = volumes.ReadRaw(model.VolumeID(m.Volume), m.Offset,
+				int(min(m.Bytes, pace.MaxPieceBytes)))
 		}
 		r.Error = messages.FromError(err)
 		return r
@@ -101,7 +108,8 @@ func checkSource(volumes *volume.Store, m *messages.ReadVolume) error {
 	case state.Damage != "":
 		return model.Errorf(model.CodeCorrupt, op, "the copy of volume %d here is damaged: %s", m.Volume, state.Damage)
 	case state.Generation != m.Generation:
-		return model.Errorf(model.CodeUnavailable, op, "the copy of volume %d here is of generation %d, not %d", m.Volume, state.Generation, m.Generation)
+		return model.Errorf(model.CodeUnavailable, op,
+			"the copy of volume %d here is of generation %d, not %d", m.Volume, state.Generation, m.Generation)
 	case state.Partial:
 		return model.Errorf(model.CodeUnavailable, op, "the copy of volume %d here is not whole yet", m.Volume)
 	}

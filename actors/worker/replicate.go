@@ -202,7 +202,9 @@ type replicated struct {
 func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords) {
 	switch {
 	case m.Generation != v.generation || v.primary == v.self:
-		v.acknowledge(ctx, ctx.Sender(), model.Errorf(model.CodeVolumeSealed, "replicate", "volume %d is at generation %d, not %d", v.id, v.generation, m.Generation))
+		v.acknowledge(ctx, ctx.Sender(),
+			model.Errorf(model.CodeVolumeSealed, "replicate",
+				"volume %d is at generation %d, not %d", v.id, v.generation, m.Generation))
 		return
 	case v.stopped == "" && m.Offset != v.next:
 		v.stop(ctx, "a batch of the primary was lost on the way", "")
@@ -234,12 +236,14 @@ func (v *Volume) write(ctx *runtime.Context) {
 		}
 		done := &replicated{taken: taken, began: began}
 		if writer.End() != taken[0].batch.Offset {
-			done.err = model.Errorf(model.CodeInternal, "replicate", "the copy ends at %d, the batch begins at %d", writer.End(), taken[0].batch.Offset)
+			done.err = model.Errorf(model.CodeInternal, "replicate",
+				"the copy ends at %d, the batch begins at %d", writer.End(), taken[0].batch.Offset)
 			return done
 		}
 		_, done.err = writer.AppendBatch(records, true)
 		if done.end = writer.End(); done.err == nil && done.end != taken[len(taken)-1].batch.End {
-			done.err = model.Errorf(model.CodeInternal, "replicate", "the batch ends at %d here and at %d on the primary", done.end, taken[len(taken)-1].batch.End)
+			done.err = model.Errorf(model.CodeInternal, "replicate",
+				"the batch ends at %d here and at %d on the primary", done.end, taken[len(taken)-1].batch.End)
 		}
 		return done
 	})

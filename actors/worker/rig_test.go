@@ -62,8 +62,8 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	}
 	_, err = rt.SpawnRoot(workerPath, func() runtime.Actor {
 		return New(Config{
-			Volumes: r.volumes, Path: workerPath, CoordinatorPath: masterPath, RepairPath: "repair", MemberPath: "member",
-			MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendPatience: time.Second,
+			Volumes: r.volumes, Path: workerPath, CoordinatorPath: masterPath, RepairPath: "repair",
+			MemberPath: "member", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendPatience: time.Second,
 			Epoch: dir.Identity().HighestEpoch, UpdateNode: dir.UpdateNode,
 		})
 	})
@@ -110,7 +110,10 @@ func ask[R reply](r *rig, path string, msg reply) R {
 	request := msg.GetHeader().GetRequest()
 	r.send(path, msg)
 	var answer R
-	require.True(r.t, r.world.RunUntil(func() (ok bool) { answer, ok = answerTo[R](r, request); return ok }, time.Minute), "no %T", answer)
+	require.True(r.t, r.world.RunUntil(func() (ok bool) {
+		answer, ok = answerTo[R](r, request)
+		return ok
+	}, time.Minute), "no %T", answer)
 	return answer
 }
 
@@ -121,19 +124,25 @@ func (r *rig) open(generation, start uint64) *messages.OpenVolumeReply {
 }
 
 func (r *rig) opening(generation, start uint64) *messages.OpenVolume {
-	return &messages.OpenVolume{Header: r.header(), Volume: 1, Tier: 1, Generation: generation, ReplicaGen: generation, Start: start, Members: []string{workerNode}}
+	return &messages.OpenVolume{
+		Header: r.header(), Volume: 1, Tier: 1, Generation: generation, ReplicaGen: generation, Start: start,
+		Members: []string{workerNode},
+	}
 }
 
 func (r *rig) fence(generation uint64) *messages.FenceVolumeReply {
 	r.t.Helper()
-	return ask[*messages.FenceVolumeReply](r, workerPath, &messages.FenceVolume{Header: r.header(), Volume: 1, Generation: generation})
+	return ask[*messages.FenceVolumeReply](r, workerPath, &messages.FenceVolume{
+		Header: r.header(), Volume: 1, Generation: generation,
+	})
 }
 
 // appending is a request to write one record to volume 1.
 func (r *rig) appending(generation uint64) *messages.AppendRecords {
 	h := r.header()
 	return &messages.AppendRecords{Header: h, Volume: 1, Generation: generation, Items: []*messages.AppendItem{{
-		Item: 1, Tenant: "t", Path: fmt.Sprintf("/file/%d", h.Request), Parts: 1, Body: []byte(fmt.Sprintf("body %d", h.Request)),
+		Item: 1, Tenant: "t", Path: fmt.Sprintf("/file/%d", h.Request), Parts: 1,
+		Body: []byte(fmt.Sprintf("body %d", h.Request)),
 	}}}
 }
 

@@ -95,7 +95,8 @@ func scrubbed(s *volume.State) bool {
 // onCheckCopy queues a suspect copy ahead of all other kinds of checks.
 func (w *Worker) onCheckCopy(ctx *runtime.Context, m *messages.CheckCopy) {
 	s := &w.scrub
-	if len(s.doubted) >= maxChecks || slices.Contains(s.doubted, m.Volume) || s.now != nil && s.now.by == byDoubt && s.now.volume == m.Volume {
+	if len(s.doubted) >= maxChecks || slices.Contains(s.doubted, m.Volume) ||
+		s.now != nil && s.now.by == byDoubt && s.now.volume == m.Volume {
 		return
 	}
 	s.doubted = append(s.doubted, m.Volume)
@@ -135,7 +136,8 @@ func (w *Worker) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.Sc
 	running := s.now != nil && s.now.job == j
 	ctx.Send(to, &messages.ScrubCopiesReply{
 		Header: messages.ReplyHeader(m.Header), Job: j.id, Node: string(ctx.Runtime().Node()),
-		TotalBytes: j.total, DoneBytes: j.done, Checked: j.checked, Damaged: j.damaged, Finished: len(j.left) == 0 && !running,
+		TotalBytes: j.total, DoneBytes: j.done, Checked: j.checked, Damaged: j.damaged,
+		Finished: len(j.left) == 0 && !running,
 	})
 }
 
@@ -175,7 +177,9 @@ func (w *Worker) planScrub(ctx *runtime.Context, states []volume.State) {
 	if s.first == 0 {
 		s.first = 1 + ctx.Rand()%uint64(states[len(states)-1].ID)
 	}
-	at, _ := slices.BinarySearchFunc(states, s.first, func(a volume.State, id uint64) int { return cmp.Compare(uint64(a.ID), id) })
+	at, _ := slices.BinarySearchFunc(states, s.first, func(a volume.State, id uint64) int {
+		return cmp.Compare(uint64(a.ID), id)
+	})
 	before := ctx.Now().Add(-scrubAgain)
 	for i := range states {
 		state := &states[(at+i)%len(states)]
@@ -294,7 +298,8 @@ func (w *Worker) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 			c.job.damaged++
 		}
 		ctx.Meters().FailedScrubs.Inc()
-		ctx.Log().Error("a copy is damaged; it is replaced from an intact copy, if one exists", "volume", c.volume, "cause", m.cause)
+		ctx.Log().Error("a copy is damaged; it is replaced from an intact copy, if one exists", "volume", c.volume,
+			"cause", m.cause)
 		if state, here := w.cfg.Volumes.State(model.VolumeID(c.volume)); here {
 			w.announceDamage(ctx, []volume.State{state})
 		}
@@ -314,7 +319,8 @@ func (w *Worker) announceDamage(ctx *runtime.Context, states []volume.State) {
 			return // the rest is in the reports of volumes
 		}
 		ctx.Send(w.master, &messages.CopyDamaged{
-			Node: string(ctx.Runtime().Node()), Volume: uint64(s.ID), Generation: s.Generation, ReplicaGen: s.ReplicaGen, Cause: s.Damage,
+			Node: string(ctx.Runtime().Node()), Volume: uint64(s.ID), Generation: s.Generation,
+			ReplicaGen: s.ReplicaGen, Cause: s.Damage,
 		})
 	}
 }

@@ -60,7 +60,8 @@ func (w *Worker) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.S
 		return
 	case s != nil && s.ask.ReplicaGen > m.ReplicaGen:
 		w.settleReply(ctx, to, m.Header, &settled{ask: m, err: model.Errorf(model.CodeConflict, "settle volume",
-			"volume %d is being settled as replica generation %d, which is newer than %d", m.Volume, s.ask.ReplicaGen, m.ReplicaGen)})
+			"volume %d is being settled as replica generation %d, which is newer than %d", m.Volume, s.ask.ReplicaGen,
+			m.ReplicaGen)})
 		return
 	case s == nil && len(w.settling) >= maxSettling:
 		w.settleReply(ctx, to, m.Header, &settled{ask: m, err: model.Errorf(model.CodeOverloaded, "settle volume",
@@ -77,7 +78,8 @@ func (w *Worker) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.S
 }
 
 func sameSettle(a, b *messages.SettleVolume) bool {
-	return a.Generation == b.Generation && a.ReplicaGen == b.ReplicaGen && a.SealedEnd == b.SealedEnd && a.Job == b.Job && a.Replace == b.Replace
+	return a.Generation == b.Generation && a.ReplicaGen == b.ReplicaGen && a.SealedEnd == b.SealedEnd &&
+		a.Job == b.Job && a.Replace == b.Replace
 }
 
 // endAppends stops the Volume of a copy that is settled because its volume is sealed.
@@ -105,7 +107,8 @@ func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 		s.making, s.why = true, m.why
 	case m.discarded && s.round >= len(s.ask.Sources):
 		w.endSettle(ctx, s, &settled{ask: s.ask, err: model.Errorf(model.CodeCorrupt, "settle volume",
-			"what %s have of volume %d is not what was sealed; check their copies", strings.Join(s.ask.Sources, ", "), s.ask.Volume)})
+			"what %s have of volume %d is not what was sealed; check their copies", strings.Join(s.ask.Sources, ", "),
+			s.ask.Volume)})
 		return
 	case m.discarded:
 		s.making, s.made = true, false
@@ -131,7 +134,9 @@ func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 // them to check their copies and starts over with the next source.
 func (w *Worker) discard(ctx *runtime.Context, s *settling) {
 	for _, node := range s.ask.Sources[s.round:min(s.source+1, len(s.ask.Sources))] {
-		ctx.Send(ctx.Runtime().Peer(model.NodeID(node), w.cfg.Path), &messages.CheckCopy{Volume: s.ask.Volume, Cause: "a copy made from it is not what was sealed"})
+		ctx.Send(ctx.Runtime().Peer(model.NodeID(node), w.cfg.Path), &messages.CheckCopy{
+			Volume: s.ask.Volume, Cause: "a copy made from it is not what was sealed",
+		})
 	}
 	s.round++
 	s.source = s.round
@@ -161,7 +166,8 @@ func (w *Worker) nextPiece(ctx *runtime.Context, s *settling) {
 	if w.outOfSources(ctx, s) {
 		return
 	}
-	s.bytes = min(pace.Piece(w.settings.GetNodeBackgroundBytesPerSecond(), w.settings.GetBackgroundBytesPerSecond()), s.ask.SealedEnd-s.at())
+	s.bytes = min(pace.Piece(w.settings.GetNodeBackgroundBytesPerSecond(), w.settings.GetBackgroundBytesPerSecond()),
+		s.ask.SealedEnd-s.at())
 	if s.ask.Job == 0 {
 		w.takeTurn(ctx, s)
 		return
@@ -178,7 +184,8 @@ func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
 	if len(s.ask.Sources) > 0 {
 		named = fmt.Sprintf("%s could not be read beyond byte %d", strings.Join(s.ask.Sources, ", "), s.at())
 	}
-	err := model.Errorf(model.CodeUnavailable, "settle volume", "the copy of volume %d is not whole and %s", s.ask.Volume, named)
+	err := model.Errorf(model.CodeUnavailable, "settle volume",
+		"the copy of volume %d is not whole and %s", s.ask.Volume, named)
 	if s.making {
 		_ = err.With(model.DetailReason, model.ReasonAbsent)
 	}
@@ -201,7 +208,8 @@ func (w *Worker) fetch(ctx *runtime.Context, s *settling) {
 	}
 	s.awaits, s.asked = awaitPiece, ctx.Rand()
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(s.ask.Sources[s.source]), w.cfg.Path), &messages.ReadVolume{
-		Header: &messages.Header{Request: s.asked}, Volume: s.ask.Volume, Generation: s.ask.Generation, Offset: s.at(), Bytes: s.bytes,
+		Header: &messages.Header{Request: s.asked}, Volume: s.ask.Volume, Generation: s.ask.Generation, Offset: s.at(),
+		Bytes: s.bytes,
 	})
 	patience := piecePatience + time.Duration(s.bytes)*time.Second/slowLink
 	ctx.After(patience, settleDue{s.ask.Volume, s.asked})
@@ -276,9 +284,12 @@ func (w *Worker) endSettle(ctx *runtime.Context, s *settling, m *settled) {
 func (w *Worker) settleReply(ctx *runtime.Context, to *actor.PID, header *messages.Header, m *settled) {
 	state, here := w.cfg.Volumes.State(model.VolumeID(m.ask.Volume))
 	intact := here && state.Fenced && !state.Broken && !state.Partial && state.Damage == "" &&
-		state.Generation == m.ask.Generation && state.ReplicaGen == m.ask.ReplicaGen && m.end == state.Watermark && m.end > 0
+		state.Generation == m.ask.Generation && state.ReplicaGen == m.ask.ReplicaGen &&
+		m.end == state.Watermark && m.end > 0
 	ctx.Send(to, &messages.SettleVolumeReply{
-		Header: messages.ReplyHeader(header), Volume: m.ask.Volume, Generation: m.ask.Generation, ReplicaGen: m.ask.ReplicaGen,
-		Node: string(ctx.Runtime().Node()), End: m.end, Digest: m.digest, Error: messages.FromError(m.err), Intact: intact,
+		Header: messages.ReplyHeader(header), Volume: m.ask.Volume, Generation: m.ask.Generation,
+		ReplicaGen: m.ask.ReplicaGen,
+		Node:       string(ctx.Runtime().Node()), End: m.end, Digest: m.digest, Error: messages.FromError(m.err),
+		Intact: intact,
 	})
 }

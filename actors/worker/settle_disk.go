@@ -41,7 +41,10 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		}
 		adopted = true
 	case state.Generation < m.Generation:
-		return &settled{ask: m, absent: true, why: fmt.Sprintf("it is of generation %d, and the volume was sealed at %d", state.Generation, m.Generation)}
+		return &settled{
+			ask: m, absent: true,
+			why: fmt.Sprintf("it is of generation %d, and the volume was sealed at %d", state.Generation, m.Generation),
+		}
 	case state.ReplicaGen < m.ReplicaGen:
 		if err := volumes.Adopt(id, m.Generation, m.ReplicaGen); err != nil {
 			return &settled{ask: m, err: err}

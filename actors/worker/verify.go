@@ -30,10 +30,12 @@ func (w *Worker) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.Ver
 		c.ask = ask // a retry; the reply follows when the check ends
 		return
 	case c != nil: // an earlier copy of the volume is still being read
-		w.verified(ctx, ask, model.Errorf(model.CodeOverloaded, "verify copy", "an earlier copy of volume %d is being read; order it again later", m.Volume))
+		w.verified(ctx, ask, model.Errorf(model.CodeOverloaded, "verify copy",
+			"an earlier copy of volume %d is being read; order it again later", m.Volume))
 		return
 	case len(w.verifying) >= maxVerifying:
-		w.verified(ctx, ask, model.Errorf(model.CodeOverloaded, "verify copy", "%d copies are being read; order it again later", maxVerifying))
+		w.verified(ctx, ask, model.Errorf(model.CodeOverloaded, "verify copy",
+			"%d copies are being read; order it again later", maxVerifying))
 		return
 	}
 	c = &check{by: byOrder, volume: m.Volume, ask: ask}
@@ -54,10 +56,13 @@ func (w *Worker) sealedHere(m *messages.VerifyCopy) error {
 		return model.Errorf(model.CodeConflict, "verify copy", "there is no copy of volume %d", m.Volume)
 	case state.Damage != "":
 		return model.Errorf(model.CodeCorrupt, "verify copy", "%s", state.Damage)
-	case !state.Sealed || state.Generation != m.Generation || state.ReplicaGen != m.ReplicaGen || state.End < m.SealedEnd:
+	case !state.Sealed || state.Generation != m.Generation || state.ReplicaGen != m.ReplicaGen ||
+		state.End < m.SealedEnd:
 		return model.Errorf(model.CodeConflict, "verify copy",
-			"the copy of volume %d is of generation %d and replica generation %d, sealed: %v, and ends at byte %d; it should be sealed as %d and %d at byte %d",
-			m.Volume, state.Generation, state.ReplicaGen, state.Sealed, state.End, m.Generation, m.ReplicaGen, m.SealedEnd)
+			"the copy of volume %d is of generation %d and replica generation %d, sealed: %v, and ends at byte %d; "+
+				"it should be sealed as %d and %d at byte %d",
+			m.Volume, state.Generation, state.ReplicaGen, state.Sealed, state.End, m.Generation,
+			m.ReplicaGen, m.SealedEnd)
 	}
 	return nil
 }
@@ -71,7 +76,8 @@ func (w *Worker) endVerify(ctx *runtime.Context, m *checkEnded) {
 	case m.cause != "":
 		err = model.Errorf(model.CodeCorrupt, "verify copy", "%s", m.cause)
 	case m.gone:
-		err = model.Errorf(model.CodeUnavailable, "verify copy", "the copy of volume %d could not be opened", ask.m.Volume)
+		err = model.Errorf(model.CodeUnavailable, "verify copy",
+			"the copy of volume %d could not be opened", ask.m.Volume)
 	case err == nil:
 		err = w.sealedHere(ask.m)
 	}

@@ -151,13 +151,16 @@ func recordOf(it *messages.AppendItem) volume.Record {
 func (v *Volume) refuse(m *messages.AppendRecords) error {
 	switch {
 	case m.Generation != v.generation:
-		return model.Errorf(model.CodeVolumeSealed, "append", "volume %d is at generation %d, not %d", v.id, v.generation, m.Generation)
+		return model.Errorf(model.CodeVolumeSealed, "append",
+			"volume %d is at generation %d, not %d", v.id, v.generation, m.Generation)
 	case v.primary != v.self:
-		return model.Errorf(model.CodeVolumeSealed, "append", "volume %d takes appends on its primary %s", v.id, v.primary)
+		return model.Errorf(model.CodeVolumeSealed, "append",
+			"volume %d takes appends on its primary %s", v.id, v.primary)
 	case v.stopped != "":
 		return v.stoppedError()
 	case v.pendingBytes > maxPendingBytes:
-		return model.Errorf(model.CodeOverloaded, "append", "volume %d has %d bytes waiting for the disk", v.id, v.pendingBytes)
+		return model.Errorf(model.CodeOverloaded, "append",
+			"volume %d has %d bytes waiting for the disk", v.id, v.pendingBytes)
 	}
 	return nil
 }

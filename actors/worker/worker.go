@@ -82,7 +82,8 @@ type openVolume struct {
 // New makes the actor.
 func New(cfg Config) *Worker {
 	return &Worker{
-		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch, settling: make(map[uint64]*settling), verifying: make(map[uint64]*check),
+		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
+		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check),
 	}
 }
 
@@ -113,7 +114,8 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onReportDue(ctx)
 	case *capacityRead:
 		w.onCapacityRead(ctx, m)
-	case *messages.ReportVolumes, *messages.OpenVolume, *messages.FenceVolume, *messages.SettleVolume, *messages.DropCopy, *messages.VerifyCopy, *messages.ScrubCopies:
+	case *messages.ReportVolumes, *messages.OpenVolume, *messages.FenceVolume, *messages.SettleVolume,
+		*messages.DropCopy, *messages.VerifyCopy, *messages.ScrubCopies:
 		w.onOrder(ctx, m.(orderMessage))
 	case *raised:
 		w.onRaised(ctx, m)
@@ -176,7 +178,8 @@ const reportPage = 2000
 // reportVolumes replies with one page of the states of the local copies.
 func (w *Worker) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.ReportVolumes) {
 	reply := &messages.ReportVolumesReply{
-		Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(), Capacity: w.capacity,
+		Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()),
+		Incarnation: ctx.Runtime().Incarnation(), Capacity: w.capacity,
 	}
 	wanted := make(map[uint64]bool, len(m.Volumes))
 	for _, id := range m.Volumes {
@@ -235,18 +238,21 @@ func (w *Worker) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.Ope
 
 func (w *Worker) openReply(ctx *runtime.Context, m *messages.OpenVolume, err error) *messages.OpenVolumeReply {
 	return &messages.OpenVolumeReply{
-		Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: string(ctx.Runtime().Node()), Error: messages.FromError(err),
+		Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
+		Node: string(ctx.Runtime().Node()), Error: messages.FromError(err),
 	}
 }
 
 func openWriter(volumes *volume.Store, m *messages.OpenVolume) (*volume.Writer, error) {
 	id := model.VolumeID(m.Volume)
-	if state, here := volumes.State(id); here && m.Start == 0 && m.Generation <= state.Generation && m.ReplicaGen != state.ReplicaGen && state.End > volume.DataStart {
+	if state, here := volumes.State(id); here && m.Start == 0 && m.Generation <= state.Generation &&
+		m.ReplicaGen != state.ReplicaGen && state.End > volume.DataStart {
 		// A log never reuses a volume id, so the local copy belongs to a log that the cluster has lost.
 		if _, err := volumes.Fence(id); err != nil {
 			return nil, err
 		}
-		if err := volumes.SetAside(id, state.ReplicaGen, "the cluster has given its number to a new volume"); err != nil {
+		if err := volumes.SetAside(id, state.ReplicaGen,
+			"the cluster has given its number to a new volume"); err != nil {
 			return nil, err
 		}
 	}
@@ -289,7 +295,9 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	}
 	self, writer, ask, node := ctx.Self(), m.writer, m.ask, string(ctx.Runtime().Node())
 	name := fmt.Sprintf("volume/%d.%d", ask.Volume, ask.Generation)
-	v := &openVolume{generation: ask.Generation, writable: true, shared: &shared{busyNs: &w.load.volumesNs, syncs: &w.syncs}}
+	v := &openVolume{
+		generation: ask.Generation, writable: true, shared: &shared{busyNs: &w.load.volumesNs, syncs: &w.syncs},
+	}
 	lives, patience, maxBytes := 0, w.cfg.AppendPatience, w.maxVolumeBytes()
 	members := ask.Members
 	if len(members) == 0 {
@@ -302,8 +310,10 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	v.pid = ctx.Spawn(name, func() runtime.Actor {
 		lives++
 		vol := &Volume{
-			worker: self, writer: writer, id: ask.Volume, generation: ask.Generation, tier: model.Tier(ask.Tier), maxBytes: maxBytes,
-			self: node, primary: members[0], lone: len(members) == 1, patience: patience, next: writer.End(), shared: v.shared,
+			worker: self, writer: writer, id: ask.Volume, generation: ask.Generation, tier: model.Tier(ask.Tier),
+			maxBytes: maxBytes,
+			self:     node, primary: members[0], lone: len(members) == 1, patience: patience, next: writer.End(),
+			shared: v.shared,
 		}
 		if members[0] == node {
 			for i, pid := range pids {
@@ -345,7 +355,8 @@ func (w *Worker) onFenced(ctx *runtime.Context, m *volumeFenced) {
 	w.noteDisk(ctx, m.ask.Volume, m.err)
 	state, _ := w.cfg.Volumes.State(model.VolumeID(m.ask.Volume))
 	ctx.Send(m.to, &messages.FenceVolumeReply{
-		Header: messages.ReplyHeader(m.ask.Header), Volume: m.ask.Volume, Generation: m.ask.Generation, Node: string(ctx.Runtime().Node()), ReplicaGen: state.ReplicaGen,
+		Header: messages.ReplyHeader(m.ask.Header), Volume: m.ask.Volume, Generation: m.ask.Generation,
+		Node: string(ctx.Runtime().Node()), ReplicaGen: state.ReplicaGen,
 		Watermark: m.watermark, Digest: m.digest, Error: messages.FromError(m.err),
 	})
 }

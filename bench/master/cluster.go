@@ -65,7 +65,8 @@ func (c *cluster) addReal(number int, random *rand.Rand, interval time.Duration)
 		opt.License = signed.DevelopmentSet(license.Enterprise, c.world.Now())
 		opt.CatalogLoaded = func(cat *rules.Catalog, conf func() *raftpb.ConfState) { r.catalog, r.conf = cat, conf }
 		opt.Worker = &messages.WorkerRow{
-			DiskType: "nvme", Host: fmt.Sprintf("host-m-%d", number), Rack: "rack-m", Address: string(rt.Node()), Version: "bench", Incarnation: rt.Incarnation(),
+			DiskType: "nvme", Host: fmt.Sprintf("host-m-%d", number), Rack: "rack-m", Address: string(rt.Node()),
+			Version: "bench", Incarnation: rt.Incarnation(),
 		}
 		if number > 1 {
 			opt.Join = []string{"m-1"}
@@ -90,7 +91,8 @@ func (c *cluster) catalog() *rules.Catalog { return c.real[0].catalog }
 
 func (c *cluster) formed() bool {
 	r := c.real[0]
-	return r.catalog != nil && r.catalog.Cluster() != nil && r.catalog.Cluster().Master == string(c.meter.node) && len(r.conf().Voters) == voters
+	return r.catalog != nil && r.catalog.Cluster() != nil && r.catalog.Cluster().Master == string(c.meter.node) &&
+		len(r.conf().Voters) == voters
 }
 
 // checkAlive fails when the master is not the one that is measured any more, or an

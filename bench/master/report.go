@@ -14,17 +14,25 @@ type line struct {
 }
 
 var lines = []line{
-	{"a heartbeat at the master, CPU", func(r Result) string { return ns(each(r.Heartbeat.Processor, r.Heartbeat.Count)) }},
-	{"baseline: decoding and answering alone, CPU", func(r Result) string { return ns(each(r.Baseline.Processor, r.Baseline.Count)) }},
+	{"a heartbeat at the master, CPU", func(r Result) string {
+		return ns(each(r.Heartbeat.Processor, r.Heartbeat.Count))
+	}},
+	{"baseline: decoding and answering alone, CPU", func(r Result) string {
+		return ns(each(r.Baseline.Processor, r.Baseline.Count))
+	}},
 	{"a heartbeat at the master, allocations", func(r Result) string { return perTurn(r.Allocs) }},
 	{"baseline: allocations", func(r Result) string { return perTurn(r.Baselines) }},
-	{"all of membership, judging included, CPU per worker and interval", func(r Result) string { return ns(r.Membership) }},
+	{"all of membership, judging included, CPU per worker and interval", func(r Result) string {
+		return ns(r.Membership)
+	}},
 	{"coordinator, CPU per worker and interval", func(r Result) string { return ns(r.Coordinator) }},
 	{"catalog, CPU per worker and interval", func(r Result) string { return ns(r.Catalog) }},
 	{"all actors of the master's node, CPU per worker and interval", func(r Result) string { return ns(r.Node) }},
 	{"all join at once: membership, CPU per worker", func(r Result) string { return ns(r.JoinMembership) }},
 	{"all join at once: the master's node, CPU per worker", func(r Result) string { return ns(r.JoinNode) }},
-	{"all join at once: virtual time until the last is in", func(r Result) string { return r.JoinTook.Round(time.Millisecond).String() }},
+	{"all join at once: virtual time until the last is in", func(r Result) string {
+		return r.JoinTook.Round(time.Millisecond).String()
+	}},
 	{"heap of membership per worker", func(r Result) string { return fmt.Sprintf("%d B", r.MembershipBytes) }},
 	{"heap of the coordinator per worker", func(r Result) string { return fmt.Sprintf("%d B", r.CoordinatorBytes) }},
 	{"heap of the master's node per worker", func(r Result) string { return fmt.Sprintf("%d B", r.NodeBytes) }},

@@ -105,7 +105,10 @@ func (answering) Receive(ctx *runtime.Context, msg any) {
 	if !ok {
 		return
 	}
-	ack := &messages.HeartbeatAck{Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()), EpochTerm: 1, Sequence: m.Sequence, IntervalMs: 30_000}
+	ack := &messages.HeartbeatAck{
+		Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()), EpochTerm: 1, Sequence: m.Sequence,
+		IntervalMs: 30_000,
+	}
 	ctx.Reply(ack)
 }
 
@@ -163,7 +166,8 @@ func (c *cluster) serve(r *Result, o Options) error {
 	done()
 	r.Heartbeat = *c.meter.of(membershipPath, heartbeatName)
 	if r.Heartbeat.Count < o.Workers*intervalsMeasured*9/10 {
-		return fmt.Errorf("only %d heartbeats of %d workers arrived in %d intervals", r.Heartbeat.Count, o.Workers, intervalsMeasured)
+		return fmt.Errorf("only %d heartbeats of %d workers arrived in %d intervals", r.Heartbeat.Count, o.Workers,
+			intervalsMeasured)
 	}
 	shares := o.Workers * intervalsMeasured
 	r.Membership = each(c.meter.actor(membershipPath), shares)

@@ -37,7 +37,8 @@ func TestRun_TheRealMasterHearsSimulatedWorkersAndMissesTheDead(t *testing.T) {
 func TestWrite_SaysWhetherCostsGrewWithTheSize(t *testing.T) {
 	cost := func(workers int, heartbeat time.Duration) Result {
 		return Result{
-			Workers: workers, Heartbeat: turns{Count: 1, Processor: heartbeat}, Membership: 1000, Coordinator: 1000, Node: 1000,
+			Workers: workers, Heartbeat: turns{Count: 1, Processor: heartbeat}, Membership: 1000,
+			Coordinator: 1000, Node: 1000,
 			JoinMembership: 1000, JoinNode: 1000, NodeBytes: 1000,
 		}
 	}

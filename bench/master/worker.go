@@ -124,15 +124,16 @@ func (w *worker) join() {
 		return
 	}
 	w.send(memberPath, w.peer(membershipPath), &messages.Greet{
-		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Address: string(w.node.ID()), RaftId: w.raftID,
-		MaxClusterVersion: upgrade.Newest, Boot: w.raftID, Worker: w.row(),
+		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Address: string(w.node.ID()),
+		RaftId: w.raftID, MaxClusterVersion: upgrade.Newest, Boot: w.raftID, Worker: w.row(),
 	})
 	w.host().StartTimer(greetAgain, w.join)
 }
 
 func (w *worker) row() *messages.WorkerRow {
 	return &messages.WorkerRow{
-		Address: string(w.node.ID()), DiskType: "hdd", Dc: "dc-1", Rack: fmt.Sprintf("rack-%d", w.number%100), Host: fmt.Sprintf("host-%05d", w.number),
+		Address: string(w.node.ID()), DiskType: "hdd", Dc: "dc-1", Rack: fmt.Sprintf("rack-%d", w.number%100),
+		Host:    fmt.Sprintf("host-%05d", w.number),
 		Version: "bench", Incarnation: 1, RaftId: w.raftID, MaxClusterVersion: upgrade.Newest,
 	}
 }
@@ -152,7 +153,9 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		w.host().StartTimer(phase, w.beat)
 	case areYouThereName:
 		ask := decode(e, &messages.AreYouThere{})
-		w.send(memberPath, sender, &messages.IAmHere{Header: messages.ReplyHeader(ask.Header), Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID})
+		w.send(memberPath, sender, &messages.IAmHere{
+			Header: messages.ReplyHeader(ask.Header), Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
+		})
 	}
 }
 
@@ -169,7 +172,8 @@ func (w *worker) beat() {
 
 func (w *worker) heartbeat(number uint64) *messages.Heartbeat {
 	return &messages.Heartbeat{
-		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID, Address: string(w.node.ID()),
+		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
+		Address:  string(w.node.ID()),
 		Capacity: w.capacity(), Worker: w.row(), Latency: w.latencies(), Sequence: number, ClusterId: w.cluster,
 	}
 }
@@ -185,8 +189,8 @@ func (w *worker) latencies() []*messages.PeerLatency {
 
 func (w *worker) capacity() *messages.CapacityReport {
 	return &messages.CapacityReport{
-		Node: string(w.node.ID()), TotalBytes: diskBytes, FreeBytes: diskBytes / 2, UsedBytes: diskBytes / 2, DiskType: "hdd",
-		AcceptsWrites: true, WritableBytes: diskBytes / 2, IoLoad: 0.1, IoLoadKnown: true,
+		Node: string(w.node.ID()), TotalBytes: diskBytes, FreeBytes: diskBytes / 2, UsedBytes: diskBytes / 2,
+		DiskType: "hdd", AcceptsWrites: true, WritableBytes: diskBytes / 2, IoLoad: 0.1, IoLoadKnown: true,
 	}
 }
 
@@ -208,7 +212,9 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 	switch e.GetType() {
 	case reportVolumesName:
 		ask := decode(e, &messages.ReportVolumes{})
-		r := &messages.ReportVolumesReply{Header: messages.ReplyHeader(ask.Header), Node: node, Incarnation: 1, Capacity: w.capacity()}
+		r := &messages.ReportVolumesReply{
+			Header: messages.ReplyHeader(ask.Header), Node: node, Incarnation: 1, Capacity: w.capacity(),
+		}
 		for _, id := range slices.Sorted(maps.Keys(w.copies)) {
 			if len(ask.Volumes) == 0 || slices.Contains(ask.Volumes, id) {
 				r.Volumes = append(r.Volumes, w.copies[id])
@@ -221,32 +227,42 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 		}
 	case openVolumeName:
 		m := decode(e, &messages.OpenVolume{})
-		w.keep(&messages.VolumeReport{Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: volumeStart, Watermark: volumeStart, Writable: true})
-		w.send(workerPath, sender, &messages.OpenVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node})
+		w.keep(&messages.VolumeReport{
+			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: volumeStart,
+			Watermark: volumeStart, Writable: true,
+		})
+		w.send(workerPath, sender, &messages.OpenVolumeReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
+		})
 	case fenceVolumeName:
 		m := decode(e, &messages.FenceVolume{})
 		if c := w.copies[m.Volume]; c != nil {
 			c.Writable, c.Fenced, c.Sealed = false, true, true
 		}
 		w.send(workerPath, sender, &messages.FenceVolumeReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node, Watermark: volumeStart, Digest: []byte("empty"),
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
+			Watermark: volumeStart, Digest: []byte("empty"),
 		})
 	case settleVolumeName:
 		m := decode(e, &messages.SettleVolume{})
 		w.keep(&messages.VolumeReport{
-			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: m.SealedEnd, Watermark: m.SealedEnd, Fenced: true, Sealed: true,
+			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: m.SealedEnd,
+			Watermark: m.SealedEnd, Fenced: true, Sealed: true,
 		})
 		digest := m.Digest
 		if len(digest) == 0 {
 			digest = []byte("empty")
 		}
 		w.send(workerPath, sender, &messages.SettleVolumeReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, ReplicaGen: m.ReplicaGen, Node: node, End: m.SealedEnd, Digest: digest,
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
+			ReplicaGen: m.ReplicaGen, Node: node, End: m.SealedEnd, Digest: digest,
 		})
 	case dropCopyName:
 		m := decode(e, &messages.DropCopy{})
 		delete(w.copies, m.Volume)
-		w.send(workerPath, sender, &messages.DropCopyReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node})
+		w.send(workerPath, sender, &messages.DropCopyReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
+		})
 	}
 }
 

@@ -49,14 +49,18 @@ func TestBackup_BeginsAnewWhenItIsCutOff(t *testing.T) {
 	total := int64(0)
 	made, err := c.Backup(t.Context(), &sink, func(n int64) { total += n })
 	require.NoError(t, err)
-	assert.Equal(t, Backup{Index: 73, Generation: 2, ClusterID: "c-1", Bytes: int64(len(content))}, made, "the state of the last try")
+	assert.Equal(t, Backup{
+		Index: 73, Generation: 2, ClusterID: "c-1", Bytes: int64(len(content)),
+	}, made, "the state of the last try")
 	assert.Equal(t, content, sink.Bytes())
 	assert.Equal(t, 2, sink.restarts)
 	assert.Equal(t, int64(len(content)), total)
 }
 
 func TestBackup_RefusesWhatIsNoBackup(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hello")) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte("hello"))
+	}))
 	defer server.Close()
 	c, err := New(Options{Server: server.URL, BackOff: time.Millisecond})
 	require.NoError(t, err)

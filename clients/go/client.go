@@ -120,7 +120,8 @@ func New(o Options) (*Client, error) {
 	}
 	life, end := context.WithCancel(context.Background())
 	return &Client{
-		servers: nodes, life: life, end: end, learns: o.Learn, tenant: o.Tenant, token: o.Token, timeout: o.Timeout, backOff: o.BackOff, onRetry: o.OnRetry,
+		servers: nodes, life: life, end: end, learns: o.Learn, tenant: o.Tenant, token: o.Token, timeout: o.Timeout,
+		backOff: o.BackOff, onRetry: o.OnRetry,
 		agent: o.UserAgent, words: o.Words,
 		http: &http.Client{
 			Transport: transport,
@@ -165,7 +166,8 @@ func parseServer(text string) (*url.URL, error) {
 	u, err := url.Parse(full)
 	switch {
 	case err != nil || u.Host == "":
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "%q is not an address such as http://127.0.0.1:8880", text)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"%q is not an address such as http://127.0.0.1:8880", text)
 	case u.Scheme != "http" && u.Scheme != "https":
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "%q must begin with http:// or https://", text)
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil:
@@ -251,7 +253,8 @@ func escapePath(path string) string {
 	for i := 0; i < len(path); i++ {
 		ch := path[i]
 		switch {
-		case ch >= 'a' && ch <= 'z', ch >= 'A' && ch <= 'Z', ch >= '0' && ch <= '9', strings.IndexByte("-._~/", ch) >= 0:
+		case ch >= 'a' && ch <= 'z', ch >= 'A' && ch <= 'Z', ch >= '0' && ch <= '9',
+			strings.IndexByte("-._~/", ch) >= 0:
 			b.WriteByte(ch)
 		default:
 			b.Write([]byte{'%', hex[ch>>4], hex[ch&15]})

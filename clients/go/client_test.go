@@ -49,7 +49,9 @@ func (m *memorySink) Restart() error { m.Reset(); m.restarts++; return nil }
 var large = strings.Repeat("0123456789abcdef", 200_000) // 3.2 MB: sent as a stream
 
 func TestNew_RefusesWhatIsNoAddress(t *testing.T) {
-	for _, server := range []string{"", "http://", "ftp://x", "http://x/path", "http://u@x", "http://x?y", "http://a b"} {
+	for _, server := range []string{
+		"", "http://", "ftp://x", "http://x/path", "http://u@x", "http://x?y", "http://a b",
+	} {
 		_, err := New(Options{Server: server})
 		assert.Error(t, err, server)
 	}
@@ -62,8 +64,9 @@ func TestNew_RefusesWhatIsNoAddress(t *testing.T) {
 
 func TestPut_SurvivesFaultsAndAppliesOnce(t *testing.T) {
 	cases := map[string][]clienttest.Fault{
-		"no fault":                      {},
-		"overloaded, then unavailable":  {{Status: 429, Code: "overloaded", RetryAfter: "0"}, {Status: 503, Code: "no_master"}},
+		"no fault": {},
+		"overloaded, then unavailable": {{Status: 429, Code: "overloaded", RetryAfter: "0"},
+			{Status: 503, Code: "no_master"}},
 		"reset before":                  {{ResetFirst: true}, {ResetFirst: true}},
 		"reset after it was done":       {{ResetAfter: true}, {ResetAfter: true}},
 		"a proxy's bad gateway":         {{Status: 502}},
@@ -134,7 +137,9 @@ func TestPut_OfASourceThatGrewStoresTheDeclaredLength(t *testing.T) {
 }
 
 func TestPut_DoesNotRetryARefusal(t *testing.T) {
-	for status, code := range map[int]string{400: "invalid_argument", 403: "license_denied", 507: "quota_exceeded", 500: "internal", 404: ""} {
+	for status, code := range map[int]string{
+		400: "invalid_argument", 403: "license_denied", 507: "quota_exceeded", 500: "internal", 404: "",
+	} {
 		s := clienttest.New(t)
 		failing(s, http.MethodPut, clienttest.Fault{Status: status, Code: code})
 		_, err := newClient(t, s, time.Minute).Put(t.Context(), "/x", BytesSource(nil), PutOptions{})
@@ -253,7 +258,8 @@ func TestUploadFile_RefusesAFileWithoutATrueSize(t *testing.T) {
 func TestGet_ResumesWhereTheConnectionBroke(t *testing.T) {
 	s := clienttest.New(t)
 	s.Store("/x", large)
-	failing(s, http.MethodGet, clienttest.Fault{CutAfter: 1_000_000}, clienttest.Fault{Status: 503, Code: "unavailable"}, clienttest.Fault{CutAfter: 500_000})
+	failing(s, http.MethodGet, clienttest.Fault{CutAfter: 1_000_000},
+		clienttest.Fault{Status: 503, Code: "unavailable"}, clienttest.Fault{CutAfter: 500_000})
 	sink, progress := &memorySink{}, int64(0)
 	info, err := newClient(t, s, time.Minute).Get(t.Context(), "/x", sink, Resume{}, func(n int64) { progress += n })
 	require.NoError(t, err)
@@ -313,7 +319,9 @@ func TestGet_ContinuesWhatAnEarlierRunLeft(t *testing.T) {
 }
 
 func TestGet_RefusesContentItCannotVerify(t *testing.T) {
-	for name, fault := range map[string]clienttest.Fault{"a wrong bit": {FlipBit: true}, "no checksum": {OmitChecksum: true}} {
+	for name, fault := range map[string]clienttest.Fault{
+		"a wrong bit": {FlipBit: true}, "no checksum": {OmitChecksum: true},
+	} {
 		s := clienttest.New(t)
 		s.Store("/x", "hello")
 		failing(s, http.MethodGet, fault)
@@ -341,7 +349,8 @@ func TestList_PagesThroughEverythingInOrder(t *testing.T) {
 	for _, p := range []string{"/a/1", "/a/2", "/a/b/1", "/a/b/2", "/a.txt", "/c d/ü", "/z"} {
 		s.Store(p, p)
 	}
-	failing(s, http.MethodGet, clienttest.Fault{}, clienttest.Fault{ResetFirst: true}, clienttest.Fault{Status: 503, Code: "no_master"})
+	failing(s, http.MethodGet, clienttest.Fault{}, clienttest.Fault{ResetFirst: true},
+		clienttest.Fault{Status: 503, Code: "no_master"})
 	c := newClient(t, s, time.Minute)
 	names := func(prefix, delimiter string) (out []string) {
 		for e, err := range c.List(t.Context(), prefix, delimiter) {
@@ -364,7 +373,8 @@ func TestDelete_IsDoneWhenOnlyTheAnswerWasLost(t *testing.T) {
 	require.NoError(t, c.Delete(t.Context(), "/x"))
 	assert.Empty(t, s.Files())
 	failing(s, http.MethodDelete, clienttest.Fault{Status: 503, Code: "no_master"})
-	assert.Equal(t, model.CodeNotFound, model.CodeOf(c.Delete(t.Context(), "/x")), "a plain refusal before hides no deletion")
+	assert.Equal(t, model.CodeNotFound, model.CodeOf(c.Delete(t.Context(), "/x")),
+		"a plain refusal before hides no deletion")
 }
 
 func TestMove_IsNeverRepeatedWhenItMayHaveBeenDone(t *testing.T) {

@@ -53,18 +53,23 @@ func (c *Client) Master(ctx context.Context) (api.Master, error) {
 // Promote asks for a worker to become master. It takes the lead a moment later.
 func (c *Client) Promote(ctx context.Context, worker string) (api.Promotion, error) {
 	return ask[api.Promotion](ctx, c, order{
-		op: "promote " + worker, method: http.MethodPost, path: "/cluster/master/promote", body: api.PromoteRequest{WorkerID: worker},
+		op: "promote " + worker, method: http.MethodPost, path: "/cluster/master/promote",
+		body: api.PromoteRequest{WorkerID: worker},
 	})
 }
 
 // Init founds a cluster of the nodes that wait for one, unless there is one. It may be called again after any error.
 func (c *Client) Init(ctx context.Context) (api.Founding, error) {
-	return ask[api.Founding](ctx, c, order{op: "init", method: http.MethodPost, path: "/cluster/init", repeatable: true})
+	return ask[api.Founding](ctx, c, order{
+		op: "init", method: http.MethodPost, path: "/cluster/init", repeatable: true,
+	})
 }
 
 // ReleaseBrake lets mass repair go on although many workers are missing.
 func (c *Client) ReleaseBrake(ctx context.Context) error {
-	_, err := ask[struct{}](ctx, c, order{op: "release the storm brake", method: http.MethodPost, path: "/cluster/storm-brake/release"})
+	_, err := ask[struct{}](ctx, c, order{
+		op: "release the storm brake", method: http.MethodPost, path: "/cluster/storm-brake/release",
+	})
 	return err
 }
 
@@ -76,7 +81,8 @@ func (c *Client) Replication(ctx context.Context) (api.Replication, error) {
 // Affected returns a page of the files that cannot be read. tenant and state filter them unless empty. cursor is empty
 // for the first page.
 func (c *Client) Affected(ctx context.Context, tenant, state, cursor string) (api.AffectedFileList, error) {
-	return get[api.AffectedFileList](ctx, c, "replication files", "/cluster/replication/files", given("tenant", tenant, "state", state, "cursor", cursor))
+	return get[api.AffectedFileList](ctx, c, "replication files", "/cluster/replication/files",
+		given("tenant", tenant, "state", state, "cursor", cursor))
 }
 
 // Explain returns where a file of size bytes would go and why, and where it is. The tier is

@@ -22,7 +22,8 @@ type conn struct {
 }
 
 func dialConn(ctx context.Context, network, address string) (net.Conn, error) {
-	made, err := (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext(ctx, network, address)
+	made, err := (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext(ctx,
+		network, address)
 	if err != nil {
 		return nil, err
 	}

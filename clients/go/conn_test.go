@@ -37,7 +37,8 @@ func refusing(t *testing.T, status int, code model.Code) string {
 					_, _ = io.WriteString(conn, "HTTP/1.1 100 Continue\r\n\r\n")
 					_, _ = io.ReadFull(conn, make([]byte, 1<<10))
 				}
-				_, _ = fmt.Fprintf(conn, "HTTP/1.1 %d No\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", status, len(body), body)
+				_, _ = fmt.Fprintf(conn, "HTTP/1.1 %d No\r\nContent-Type: application/json\r\nConnection: close\r\n"+
+					"Content-Length: %d\r\n\r\n%s", status, len(body), body)
 			}
 			_ = conn.Close()
 		}
@@ -48,10 +49,13 @@ func refusing(t *testing.T, status int, code model.Code) string {
 func TestPut_ARefusalInTheMidstOfTheBodyIsWhatIsTold(t *testing.T) {
 	content := bytes.Repeat([]byte("0123456789abcdef"), 2<<20)
 	for status, code := range map[int]model.Code{
-		507: model.CodeQuotaExceeded, 413: model.CodeTooLarge, 401: model.CodeUnauthenticated, 403: model.CodePermissionDenied,
+		507: model.CodeQuotaExceeded, 413: model.CodeTooLarge, 401: model.CodeUnauthenticated,
+		403: model.CodePermissionDenied,
 	} {
 		for name, size := range map[string]int64{"a file": int64(len(content)), "a stream": -1} {
-			c, err := New(Options{Server: refusing(t, status, code), BackOff: time.Millisecond, Timeout: 10 * time.Second})
+			c, err := New(Options{
+				Server: refusing(t, status, code), BackOff: time.Millisecond, Timeout: 10 * time.Second,
+			})
 			require.NoError(t, err)
 			for range 5 { // which of the two is met first is a matter of luck
 				var opened atomic.Int32
@@ -86,14 +90,16 @@ func TestPut_OfWhatCanBeReadOnceSaysWhyItFailed(t *testing.T) {
 	c, err := New(Options{Server: "http://" + l.Addr().String()})
 	require.NoError(t, err)
 	spent := false
-	_, err = c.Put(t.Context(), "/big", Source{Size: -1, Spent: func() bool { return spent }, Open: func() (io.ReadCloser, error) {
-		require.False(t, spent, "tried again")
-		spent = true
-		return io.NopCloser(bytes.NewReader(make([]byte, 32<<20))), nil
-	}}, PutOptions{})
+	_, err = c.Put(t.Context(), "/big", Source{Size: -1, Spent: func() bool { return spent },
+		Open: func() (io.ReadCloser, error) {
+			require.False(t, spent, "tried again")
+			spent = true
+			return io.NopCloser(bytes.NewReader(make([]byte, 32<<20))), nil
+		}}, PutOptions{})
 	require.Error(t, err)
 	assert.Equal(t, model.CodeOutcomeUnknown, model.CodeOf(err))
-	assert.Regexp(t, "^put /big: the connection to .* broke: .*; the content can be read only once, so the upload cannot be tried again", Message(err))
+	assert.Regexp(t, "^put /big: the connection to .* broke: .*; the content can be read only once, "+
+		"so the upload cannot be tried again", Message(err))
 }
 
 func TestClient_ACertificateForOtherNamesIsSaidToBeThat(t *testing.T) {
@@ -114,7 +120,8 @@ func TestClient_ACertificateForOtherNamesIsSaidToBeThat(t *testing.T) {
 	assert.ErrorContains(t, err, "is for other names: example.com")
 	assert.ErrorContains(t, err, "127.0.0.1")
 	assert.Equal(t, model.CodeUnauthenticated, model.CodeOf(err))
-	assert.ErrorContains(t, ask(Options{Server: "https://127.0.0.1:" + port, Authorities: x509.NewCertPool()}), "is not trusted")
+	assert.ErrorContains(t, ask(Options{Server: "https://127.0.0.1:" + port, Authorities: x509.NewCertPool()}),
+		"is not trusted")
 }
 
 func TestClient_TheTimeoutCountsFromTheBeginningOfWhatFailed(t *testing.T) {

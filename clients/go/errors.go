@@ -101,18 +101,22 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) error {
 		f.err = c.errorf(model.CodeUnavailable, op, "the host of %s is not known; check Options.Server", server)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		f.ambiguous, f.unreachable, f.elsewhere = false, true, true
-		f.err = c.errorf(model.CodeUnavailable, op, "nothing listens at %s; is the server running, and is Options.Server right?", server)
+		f.err = c.errorf(model.CodeUnavailable, op,
+			"nothing listens at %s; is the server running, and is Options.Server right?", server)
 	case isDial(err):
 		f.ambiguous, f.unreachable, f.elsewhere = false, true, true
 		f.err = c.errorf(model.CodeUnavailable, op, "cannot connect to %s: %w", server, rootCause(err))
 	case errors.As(err, &name):
 		f.again, f.ambiguous, f.unfit = false, false, true
-		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate that answers at %s is for other names: %s. Use one of them in Options.Server, or make a certificate with this name, too ('tiercel certs node --names')",
+		f.err = c.errorf(model.CodeUnauthenticated, op,
+			"the certificate that answers at %s is for other names: %s. Use one of them in Options.Server, "+
+				"or make a certificate with this name, too ('tiercel certs node --names')",
 			server, strings.Join(certificateNames(name.Certificate), ", "))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		f.again, f.ambiguous, f.unfit = false, false, true
 		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate of %s has expired or is not valid yet (%s); "+
-			"replace it on that node ('tiercel certs node --help'), or set this machine's clock", server, invalid.Detail)
+			"replace it on that node ('tiercel certs node --help'), or set this machine's clock", server,
+			invalid.Detail)
 	case errors.As(err, &certificate):
 		f.again, f.ambiguous, f.unfit = false, false, true
 		f.err = c.errorf(model.CodeUnauthenticated, op,
@@ -120,10 +124,13 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) error {
 			server, certificate.Err)
 	case strings.Contains(err.Error(), "remote error: tls: "):
 		f.again, f.ambiguous, f.unfit = false, false, true
-		f.err = c.errorf(model.CodeUnauthenticated, op, "%s refuses this client's certificate, or requires one: %w; see Options.Certificate, and whether this is the port for clients (--http)", server, rootCause(err))
+		f.err = c.errorf(model.CodeUnauthenticated, op,
+			"%s refuses this client's certificate, or requires one: %w; see Options.Certificate, "+
+				"and whether this is the port for clients (--http)", server, rootCause(err))
 	case strings.Contains(err.Error(), "malformed HTTP"):
 		f.again, f.ambiguous, f.unfit = false, false, true
-		f.err = c.errorf(model.CodeInvalidArgument, op, "the server at %s speaks another protocol; a node has two ports, and clients use that of --http", server)
+		f.err = c.errorf(model.CodeInvalidArgument, op,
+			"the server at %s speaks another protocol; a node has two ports, and clients use that of --http", server)
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		f.again, f.ambiguous, f.unfit = false, false, true
 		f.err = c.errorf(model.CodeInvalidArgument, op, "%s does not speak TLS; use http://", server)
@@ -172,11 +179,13 @@ func rootCause(err error) error {
 	}
 	var timeout net.Error
 	switch text := err.Error(); {
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), strings.HasPrefix(text, "http: "), strings.Contains(text, "use of closed"):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), strings.HasPrefix(text, "http: "),
+		strings.Contains(text, "use of closed"):
 		return errors.New("closed by the server too early")
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return errors.New("nothing answers there")
-	case strings.HasPrefix(text, "net/http: "), strings.HasPrefix(text, "tls: "), strings.HasPrefix(text, "remote error: "):
+	case strings.HasPrefix(text, "net/http: "), strings.HasPrefix(text, "tls: "),
+		strings.HasPrefix(text, "remote error: "):
 		_, text, _ = strings.Cut(text, ": ")
 		return errors.New(text)
 	}
@@ -198,7 +207,8 @@ func (c *Client) answerError(k *call, resp *http.Response) error {
 		}
 	default:
 		e.Code = codeOfStatus(resp.StatusCode)
-		e.Message = fmt.Sprintf("the answer was %q, not in the form of Tiercel's API; is %s a Tiercel server?", resp.Status, k.server)
+		e.Message = fmt.Sprintf("the answer was %q, not in the form of Tiercel's API; is %s a Tiercel server?",
+			resp.Status, k.server)
 	}
 	if wire.Error.RequestID != "" && resp.StatusCode >= 500 {
 		_ = e.With("request_id", wire.Error.RequestID)

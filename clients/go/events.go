@@ -39,7 +39,8 @@ func (c *Client) FollowEvents(ctx context.Context, after uint64, each func(api.E
 			return err
 		case err == nil && !page.Unchecked && page.NewestID < after:
 			return model.Errorf(model.CodeConflict, "events",
-				"the newest event is %d, so none follows %d; was the cluster restored or replaced?", page.NewestID, after)
+				"the newest event is %d, so none follows %d; was the cluster restored or replaced?",
+				page.NewestID, after)
 		}
 		for _, e := range page.Events {
 			if err := each(e); err != nil {

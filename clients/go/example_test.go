@@ -29,7 +29,8 @@ func Example() {
 	}
 	defer c.Close()
 
-	receipt, err := c.Put(ctx, "/notes/hello.txt", tiercel.BytesSource([]byte("hello")), tiercel.PutOptions{Tier: model.TierCritical})
+	receipt, err := c.Put(ctx, "/notes/hello.txt", tiercel.BytesSource([]byte("hello")),
+		tiercel.PutOptions{Tier: model.TierCritical})
 	if err != nil {
 		log.Fatal(err)
 	}

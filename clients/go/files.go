@@ -51,7 +51,8 @@ func (c *Client) List(ctx context.Context, prefix, delimiter string) iter.Seq2[E
 				return
 			}
 			if p.NextCursor == cursor {
-				yield(Entry{}, model.Errorf(model.CodeInternal, "list "+prefix, "the server repeats a page of the listing"))
+				yield(Entry{},
+					model.Errorf(model.CodeInternal, "list "+prefix, "the server repeats a page of the listing"))
 				return
 			}
 			cursor = p.NextCursor
@@ -142,7 +143,9 @@ func (c *Client) Copy(ctx context.Context, from, to string, size int64, overwrit
 	return c.transferOnServer(ctx, patience, "cp", "/copy", from, to, overwrite)
 }
 
-func (c *Client) transferOnServer(ctx context.Context, patience time.Duration, verb, route, from, to string, overwrite bool) error {
+func (c *Client) transferOnServer(
+	ctx context.Context, patience time.Duration, verb, route, from, to string, overwrite bool,
+) error {
 	if err := model.CheckStoredPath(from); err != nil {
 		return err
 	}
@@ -161,7 +164,9 @@ func (c *Client) simple(ctx context.Context, k *call, repeatable bool, use func(
 	return c.within(ctx, c.timeout, k, repeatable, use)
 }
 
-func (c *Client) within(ctx context.Context, patience time.Duration, k *call, repeatable bool, use func(*http.Response) error) error {
+func (c *Client) within(
+	ctx context.Context, patience time.Duration, k *call, repeatable bool, use func(*http.Response) error,
+) error {
 	whole, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return c.repeat(whole, k.op, repeatable, func(number int) (bool, error) {

@@ -52,7 +52,9 @@ func (c *Client) Get(ctx context.Context, path string, sink Sink, from Resume, p
 }
 
 // GetVersion is Get for one version of a file, as Versions lists it. 0 is the current one.
-func (c *Client) GetVersion(ctx context.Context, path string, version uint64, sink Sink, from Resume, progress func(int64)) (Info, error) {
+func (c *Client) GetVersion(
+	ctx context.Context, path string, version uint64, sink Sink, from Resume, progress func(int64),
+) (Info, error) {
 	op := "get " + path
 	if err := model.CheckStoredPath(path); err != nil {
 		return Info{}, err
@@ -60,7 +62,9 @@ func (c *Client) GetVersion(ctx context.Context, path string, version uint64, si
 	if progress == nil {
 		progress = func(int64) {}
 	}
-	d := &download{c: c, op: op, path: path, version: version, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress}
+	d := &download{
+		c: c, op: op, path: path, version: version, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress,
+	}
 	progress(from.Bytes)
 	err := c.repeat(ctx, op, true, func(number int) (bool, error) {
 		before := d.at.Bytes
@@ -96,7 +100,8 @@ func (d *download) attempt(ctx context.Context, patience time.Duration) error {
 		}
 		d.restarts++
 		if d.restarts > maxRestarts {
-			return model.Errorf(model.CodeConflict, d.op, "the file was replaced %d times while it was read", d.restarts)
+			return model.Errorf(model.CodeConflict, d.op,
+				"the file was replaced %d times while it was read", d.restarts)
 		}
 		if err := d.sink.Restart(); err != nil {
 			return model.Errorf(model.CodeConflict, d.op, "the file was replaced while it was read: %w", err)
@@ -111,7 +116,10 @@ var errChanged = errors.New("the file is another version now")
 func (d *download) once(ctx context.Context, patience time.Duration) error {
 	ctx, w := newWatch(ctx, patience)
 	defer w.stop()
-	k := &call{op: d.op, method: http.MethodGet, path: "/files" + d.path, query: versionQuery(d.version), header: http.Header{}}
+	k := &call{
+		op: d.op, method: http.MethodGet, path: "/files" + d.path, query: versionQuery(d.version),
+		header: http.Header{},
+	}
 	if d.at.Bytes > 0 {
 		if err := d.learnChecksum(ctx); err != nil {
 			return err
@@ -147,7 +155,9 @@ func (d *download) learnChecksum(ctx context.Context) error {
 	if d.info.ChecksumCRC32C != "" {
 		return nil
 	}
-	resp, err := d.c.send(ctx, &call{op: d.op, method: http.MethodHead, path: "/files" + d.path, query: versionQuery(d.version)})
+	resp, err := d.c.send(ctx, &call{
+		op: d.op, method: http.MethodHead, path: "/files" + d.path, query: versionQuery(d.version),
+	})
 	if err != nil {
 		return err
 	}
@@ -218,9 +228,11 @@ func (d *download) verify() error {
 	case d.at.Bytes != d.info.SizeBytes:
 		return model.Errorf(model.CodeCorrupt, d.op, "received %d of %d bytes", d.at.Bytes, d.info.SizeBytes)
 	case d.info.ChecksumCRC32C == "":
-		return model.Errorf(model.CodeCorrupt, d.op, "the server sent no X-Checksum-Crc32c, so the content cannot be verified")
+		return model.Errorf(model.CodeCorrupt, d.op,
+			"the server sent no X-Checksum-Crc32c, so the content cannot be verified")
 	case d.info.ChecksumCRC32C != got:
-		return model.Errorf(model.CodeCorrupt, d.op, "the content's checksum is %q, it should be %q; it was damaged on the way or in the store",
+		return model.Errorf(model.CodeCorrupt, d.op,
+			"the content's checksum is %q, it should be %q; it was damaged on the way or in the store",
 			got, d.info.ChecksumCRC32C)
 	}
 	return nil
@@ -254,7 +266,8 @@ func infoOf(op string, resp *http.Response) (Info, error) {
 		info.ModifiedAt = at
 	}
 	if info.SizeBytes < 0 || strings.TrimSpace(info.ETag) == "" {
-		return Info{}, model.Errorf(model.CodeInternal, op, "the answer has no Content-Length or no ETag; is this a Tiercel server?")
+		return Info{}, model.Errorf(model.CodeInternal, op,
+			"the answer has no Content-Length or no ETag; is this a Tiercel server?")
 	}
 	return info, nil
 }

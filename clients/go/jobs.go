@@ -33,14 +33,17 @@ func (s *Started) UnmarshalJSON(answer []byte) error {
 // in bytes a second, below the cluster's own; 0: only the cluster's.
 func (c *Client) Rebalance(ctx context.Context, dryRun bool, limit int64) (Started, error) {
 	return ask[Started](ctx, c, order{
-		op: "rebalance", method: http.MethodPost, path: "/cluster/rebalance", body: api.RebalanceRequest{DryRun: dryRun, Limit: limit},
+		op: "rebalance", method: http.MethodPost, path: "/cluster/rebalance",
+		body: api.RebalanceRequest{DryRun: dryRun, Limit: limit},
 	})
 }
 
 // Scrub starts to check every copy against its digest. limit is in bytes a second of each
 // worker, below the cluster's own; 0: only the cluster's.
 func (c *Client) Scrub(ctx context.Context, limit int64) (Started, error) {
-	return ask[Started](ctx, c, order{op: "scrub", method: http.MethodPost, path: "/cluster/scrub", body: api.JobRequest{Limit: limit}})
+	return ask[Started](ctx, c, order{
+		op: "scrub", method: http.MethodPost, path: "/cluster/scrub", body: api.JobRequest{Limit: limit},
+	})
 }
 
 // Drain starts to empty a worker, or with dryRun returns what would move.
@@ -55,7 +58,9 @@ func (c *Client) Drain(ctx context.Context, worker string, dryRun bool) (Started
 // CancelDrain lets a worker take new content again. It returns the job that has ended, nil if
 // none is remembered.
 func (c *Client) CancelDrain(ctx context.Context, worker string) (*api.Job, error) {
-	return ask[*api.Job](ctx, c, order{op: "drain " + worker, method: http.MethodDelete, path: below("/cluster/workers", worker, "drain")})
+	return ask[*api.Job](ctx, c, order{
+		op: "drain " + worker, method: http.MethodDelete, path: below("/cluster/workers", worker, "drain"),
+	})
 }
 
 // Jobs returns the jobs of a kind and in a state, the newest first; empty: of all.
@@ -70,5 +75,7 @@ func (c *Client) Job(ctx context.Context, id string) (api.Job, error) {
 
 // ChangeJob tells a job to pause, resume or cancel, and returns it.
 func (c *Client) ChangeJob(ctx context.Context, id, verb string) (api.Job, error) {
-	return ask[api.Job](ctx, c, order{op: verb + " job " + id, method: http.MethodPost, path: below("/cluster/jobs", id, verb)})
+	return ask[api.Job](ctx, c, order{
+		op: verb + " job " + id, method: http.MethodPost, path: below("/cluster/jobs", id, verb),
+	})
 }

@@ -21,13 +21,16 @@ func (c *Client) Link(ctx context.Context, name string) (api.Link, error) {
 
 // AddLink creates a link in this cluster and in the other one. The first copy runs in the background.
 func (c *Client) AddLink(ctx context.Context, link api.LinkRequest) (api.Link, error) {
-	return ask[api.Link](ctx, c, order{op: "add link " + link.Name, method: http.MethodPost, path: linksPath, body: link})
+	return ask[api.Link](ctx, c, order{
+		op: "add link " + link.Name, method: http.MethodPost, path: linksPath, body: link,
+	})
 }
 
 // PlanLink checks that the other cluster answers, and returns how much of this one AddLink would copy.
 func (c *Client) PlanLink(ctx context.Context, link api.LinkRequest) (api.LinkAmount, error) {
 	return ask[api.LinkAmount](ctx, c, order{
-		op: "plan link " + link.Name, method: http.MethodPost, path: linksPath, query: given("dry_run", "true"), body: link,
+		op: "plan link " + link.Name, method: http.MethodPost, path: linksPath,
+		query: given("dry_run", "true"), body: link,
 	})
 }
 

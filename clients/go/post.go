@@ -40,7 +40,10 @@ func (c *Client) post(ctx context.Context, o *WriterOptions, b *batch) (failed [
 }
 
 func batchCall(o *WriterOptions) *call {
-	k := &call{op: "write " + o.Prefix, method: http.MethodPost, path: "/batch", query: url.Values{}, header: http.Header{"Content-Type": {"application/vnd.tiercel.records"}}}
+	k := &call{
+		op: "write " + o.Prefix, method: http.MethodPost, path: "/batch", query: url.Values{},
+		header: http.Header{"Content-Type": {"application/vnd.tiercel.records"}},
+	}
 	if o.Prefix != "" {
 		k.query.Set("prefix", o.Prefix)
 	}
@@ -50,7 +53,9 @@ func batchCall(o *WriterOptions) *call {
 	return k
 }
 
-func (c *Client) postOnce(ctx context.Context, patience time.Duration, k *call, body []byte) (answer api.BatchAnswer, err error) {
+func (c *Client) postOnce(
+	ctx context.Context, patience time.Duration, k *call, body []byte,
+) (answer api.BatchAnswer, err error) {
 	ctx, w := newWatch(ctx, patience)
 	defer w.stop()
 	k.length = int64(len(body))
@@ -91,16 +96,21 @@ func (c *Client) judge(k *call, b *batch, items []api.BatchItem) (rest []int, re
 	for i, f := range b.files {
 		switch item := outcomes[i]; {
 		case item == nil || item.Error == nil && item.Receipt == nil:
-			rest, last = append(rest, i), model.Errorf(model.CodeInternal, k.op, "the server did not say what became of %s", f.path)
+			rest, last = append(rest, i), model.Errorf(model.CodeInternal, k.op,
+				"the server did not say what became of %s", f.path)
 		case item.Error != nil:
-			err := &model.Error{Op: k.op, Code: model.Code(item.Error.Code), Message: c.words.Replace(item.Error.Message), Details: item.Error.Details}
+			err := &model.Error{
+				Op: k.op, Code: model.Code(item.Error.Code), Message: c.words.Replace(item.Error.Message),
+				Details: item.Error.Details,
+			}
 			if temporary(err.Code) {
 				rest, last = append(rest, i), err
 			} else {
 				refused = append(refused, FileError{Path: f.path, Err: err})
 			}
 		case item.Receipt.ChecksumCRC32C != f.checksum:
-			rest, last = append(rest, i), model.Errorf(model.CodeCorrupt, k.op, "%s was damaged on the way: its checksum is %q, it should be %q",
+			rest, last = append(rest, i), model.Errorf(model.CodeCorrupt, k.op,
+				"%s was damaged on the way: its checksum is %q, it should be %q",
 				f.path, item.Receipt.ChecksumCRC32C, f.checksum)
 		}
 	}
@@ -110,8 +120,8 @@ func (c *Client) judge(k *call, b *batch, items []api.BatchItem) (rest []int, re
 // temporary reports whether a file that was refused with a code may be stored or read later.
 func temporary(code model.Code) bool {
 	switch code {
-	case model.CodeOverloaded, model.CodeNoMaster, model.CodeStaleEpoch, model.CodeInsufficientReplicas, model.CodeUnavailable,
-		model.CodeOutcomeUnknown, model.CodeDeadlineExceeded:
+	case model.CodeOverloaded, model.CodeNoMaster, model.CodeStaleEpoch, model.CodeInsufficientReplicas,
+		model.CodeUnavailable, model.CodeOutcomeUnknown, model.CodeDeadlineExceeded:
 		return true
 	}
 	return false

@@ -49,8 +49,8 @@ type PutOptions struct {
 	Tier        model.Tier        // TierUnset: the path decides
 	Meta        map[string]string // X-Meta-*, names without the prefix
 	ContentType string
-	// IfMatch stores the file only over the version with this ETag, or with "*" over any. IfNoneMatch "*" stores it only
-	// where there is none. Otherwise the error is precondition_failed.
+	// IfMatch stores the file only over the version with this ETag, or with "*" over any. IfNoneMatch "*" stores it
+	// only where there is none. Otherwise the error is precondition_failed.
 	IfMatch, IfNoneMatch string
 	// Progress is told of bytes sent; a negative count takes back those of an
 	// attempt that failed. UploadFile calls it concurrently.
@@ -151,7 +151,9 @@ func readSmall(src Source) ([]byte, error) {
 
 var errShrunk = errors.New("the file became shorter while it was read")
 
-func (c *Client) putOnce(ctx context.Context, patience time.Duration, k call, src Source, progress func(int64)) (receipt api.Receipt, err error) {
+func (c *Client) putOnce(
+	ctx context.Context, patience time.Duration, k call, src Source, progress func(int64),
+) (receipt api.Receipt, err error) {
 	ctx, w := newWatch(ctx, patience)
 	defer w.stop()
 	sent := &sending{size: src.Size, watch: w, progress: progress}
@@ -263,7 +265,8 @@ func (s *sending) compare(op string, r api.Receipt) error {
 	case state == 0:
 		return model.Errorf(model.CodeCorrupt, op, "the server answered before all of the content had been sent")
 	case r.SizeBytes != s.total.Load():
-		return model.Errorf(model.CodeCorrupt, op, "%d bytes were sent, but the receipt says %d", s.total.Load(), r.SizeBytes)
+		return model.Errorf(model.CodeCorrupt, op,
+			"%d bytes were sent, but the receipt says %d", s.total.Load(), r.SizeBytes)
 	case r.ChecksumCRC32C != want:
 		return model.Errorf(model.CodeCorrupt, op, "the receipt's checksum %q is not that of what was sent, %q; "+
 			"what is stored is damaged: put the file again", r.ChecksumCRC32C, want)

@@ -52,7 +52,9 @@ func (b *batch) add(f BatchFile) {
 	b.body = slices.Grow(b.body, len(front)+len(content)+binary.MaxVarintLen64)
 	b.body = binary.AppendUvarint(b.body, uint64(len(front)+len(content)))
 	b.body = append(append(b.body, front...), content...)
-	b.files = append(b.files, batchFile{path: path, size: int64(len(content)), end: len(b.body), checksum: encodeChecksum(UpdateChecksum(0, content))})
+	b.files = append(b.files, batchFile{
+		path: path, size: int64(len(content)), end: len(b.body), checksum: encodeChecksum(UpdateChecksum(0, content)),
+	})
 }
 
 // only returns a batch of the files with these indexes, which ascend.

@@ -164,7 +164,8 @@ func (c *Client) unreached(f *failure) error {
 		return f
 	}
 	g := *f
-	g.err = model.Errorf(f.err.Code, f.err.Op, "none of %s can be reached; the last: %s", c.servers.names(), f.err.Message)
+	g.err = model.Errorf(f.err.Code, f.err.Op,
+		"none of %s can be reached; the last: %s", c.servers.names(), f.err.Message)
 	return &g
 }
 

@@ -74,7 +74,10 @@ func TestServers_ThatNobodyAnswersIsSaidAtOnceAndOfAll(t *testing.T) {
 }
 
 func TestServers_TheTokenGoesOnlyWhereTheClusterIs(t *testing.T) {
-	told := []string{"http://10.0.0.2:1", "https://10.0.0.2:1", "https://10.0.0.1:1", "https://127.0.0.1:9", "https://[::1]:9", "https://localhost:9", "ftp://x", "", "https://10.0.0.3:1/path"}
+	told := []string{
+		"http://10.0.0.2:1", "https://10.0.0.2:1", "https://10.0.0.1:1", "https://127.0.0.1:9", "https://[::1]:9",
+		"https://localhost:9", "ftp://x", "", "https://10.0.0.3:1/path",
+	}
 	s, err := parseServers("https://10.0.0.1:1")
 	require.NoError(t, err)
 	s.add(s.all[0], told)
@@ -88,7 +91,11 @@ func TestServers_TheOthersAreLearnedFromTheFirst(t *testing.T) {
 	first, second := clienttest.New(t), clienttest.New(t)
 	first.Store("/x", large)
 	second.Store("/x", large)
-	first.Say("GET /cluster/workers", clienttest.Answer{Body: `{"workers":[{"state":"healthy","http_address":"` + second.URL + `"},{"state":"decommissioned","http_address":"` + nobody(t) + `"}]}`})
+	first.Say("GET /cluster/workers",
+		clienttest.Answer{
+			Body: `{"workers":[{"state":"healthy","http_address":"` + second.URL +
+				`"},{"state":"decommissioned","http_address":"` + nobody(t) + `"}]}`,
+		})
 	c, err := New(Options{Server: first.URL, Learn: true, BackOff: time.Hour})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)

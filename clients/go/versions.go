@@ -21,7 +21,9 @@ func (c *Client) Versioning(ctx context.Context) (api.VersioningRules, error) {
 
 // SetVersioning changes the rule of a directory, and returns all rules.
 func (c *Client) SetVersioning(ctx context.Context, change api.VersioningChange) (api.VersioningRules, error) {
-	return ask[api.VersioningRules](ctx, c, order{op: "versioning " + change.Prefix, method: http.MethodPut, path: "/versioning", body: change})
+	return ask[api.VersioningRules](ctx, c, order{
+		op: "versioning " + change.Prefix, method: http.MethodPut, path: "/versioning", body: change,
+	})
 }
 
 // Versions yields versions of one file, or of all files below a path that ends with "/", for each newest first. If at
@@ -34,7 +36,8 @@ func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) it
 	}
 	return func(yield func(api.FileVersion, error) bool) {
 		for cursor, more := "", true; more; more = cursor != "" {
-			page, err := get[api.VersionListing](ctx, c, "list "+path, "/versions", given(by, path, "at", string(at), "cursor", cursor))
+			page, err := get[api.VersionListing](ctx, c, "list "+path, "/versions",
+				given(by, path, "at", string(at), "cursor", cursor))
 			if err != nil {
 				yield(api.FileVersion{}, err)
 				return
@@ -51,7 +54,9 @@ func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) it
 
 // Rollback makes old versions current again: all at one moment, or none. api.Rollback has the limits.
 func (c *Client) Rollback(ctx context.Context, steps []api.VersionRef) error {
-	_, err := ask[struct{}](ctx, c, order{op: "roll back", method: http.MethodPost, path: "/rollback", body: api.Rollback{Steps: steps}})
+	_, err := ask[struct{}](ctx, c, order{
+		op: "roll back", method: http.MethodPost, path: "/rollback", body: api.Rollback{Steps: steps},
+	})
 	return err
 }
 

@@ -71,7 +71,8 @@ type WriteError struct {
 
 // Error implements error.
 func (e *WriteError) Error() string {
-	return fmt.Sprintf("%d files were stored and %d were not; the first is %s: %s", e.Stored, len(e.Failed), e.Failed[0].Path, Message(e.Failed[0].Err))
+	return fmt.Sprintf("%d files were stored and %d were not; the first is %s: %s", e.Stored, len(e.Failed),
+		e.Failed[0].Path, Message(e.Failed[0].Err))
 }
 
 // Unwrap returns the error of the first file.
@@ -89,7 +90,10 @@ func (c *Client) Writer(ctx context.Context, o WriterOptions) *Writer {
 		o.BatchFiles = 1024
 	}
 	o.BatchFiles = min(o.BatchFiles, maxBatchFiles)
-	w := &Writer{c: c, ctx: ctx, o: o, slots: make(chan struct{}, o.Connections), batch: &batch{}, pending: map[string]struct{}{}}
+	w := &Writer{
+		c: c, ctx: ctx, o: o, slots: make(chan struct{}, o.Connections), batch: &batch{},
+		pending: map[string]struct{}{},
+	}
 	w.changed = sync.NewCond(&w.mu)
 	return w
 }

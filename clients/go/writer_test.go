@@ -79,7 +79,9 @@ func TestWriter_SendsAgainWhatMayBeStoredLater(t *testing.T) {
 func TestWriter_NamesTheFilesThatAreRefused(t *testing.T) {
 	s := clienttest.New(t)
 	s.Fault = func(*http.Request) clienttest.Fault {
-		return clienttest.Fault{Refuse: func(path string) string { return map[string]string{"/b": "quota_exceeded"}[path] }}
+		return clienttest.Fault{Refuse: func(path string) string {
+			return map[string]string{"/b": "quota_exceeded"}[path]
+		}}
 	}
 	w := impatient(t, s).Writer(t.Context(), WriterOptions{})
 	for _, path := range []string{"a", "b", "c"} {
@@ -132,7 +134,9 @@ func TestGather_YieldsOnePairForEachPathInOrder(t *testing.T) {
 		case 1:
 			return clienttest.Fault{CutAfter: 300_000}
 		case 2:
-			return clienttest.Fault{Refuse: func(path string) string { return map[string]string{"/f/900": "unavailable"}[path] }}
+			return clienttest.Fault{Refuse: func(path string) string {
+				return map[string]string{"/f/900": "unavailable"}[path]
+			}}
 		}
 		return clienttest.Fault{}
 	}

@@ -30,17 +30,29 @@ func TestChangesBetween_NamesEachTokenThatLetsInAnother(t *testing.T) {
 	}{
 		{"nothing", []Entry{ops, ci}, []Entry{ops, ci}, "the tokens are the same as before"},
 		{"another order", []Entry{ops, ci}, []Entry{ci, ops}, "the tokens are the same as before"},
-		{"the same end in another zone", []Entry{with(ci, func(e *Entry) { e.Expires = end })}, []Entry{with(ci, func(e *Entry) { e.Expires = end.In(time.FixedZone("", 3600)) })}, "the tokens are the same as before"},
+		{"the same end in another zone", []Entry{with(ci, func(e *Entry) { e.Expires = end })},
+			[]Entry{with(ci, func(e *Entry) { e.Expires = end.In(time.FixedZone("", 3600)) })},
+			"the tokens are the same as before"},
 		{"added", []Entry{ops}, []Entry{ops, ci}, "added ci (read-only of tenant acme)"},
 		{"revoked", []Entry{ops, ci}, []Entry{ops}, "revoked ci"},
 		{"the last one", []Entry{ops}, nil, "revoked ops"},
-		{"another secret", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Hash = Hash{9} })}, "changed ci (another token)"},
-		{"more", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Role = model.RoleReadWrite })}, "changed ci (read-write of tenant acme, was read-only of tenant acme)"},
-		{"further", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Tenant, e.Cluster = "", true })}, "changed ci (read-only of the cluster, was read-only of tenant acme)"},
-		{"shorter", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Expires = end })}, "changed ci (expires 2027-01-31T00:00:00Z, was never)"},
-		{"another name", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Name = "cd" })}, "added cd (read-only of tenant acme); revoked ci"},
-		{"all at once", []Entry{ops, ci}, []Entry{with(ops, func(e *Entry) { e.Hash, e.Expires = Hash{8}, end }), {Name: "new", Hash: Hash{3}, Role: model.RoleReadOnly, Cluster: true}},
-			"added new (read-only of the cluster); revoked ci; changed ops (another token; expires 2027-01-31T00:00:00Z, was never)"},
+		{"another secret", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Hash = Hash{9} })},
+			"changed ci (another token)"},
+		{"more", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Role = model.RoleReadWrite })},
+			"changed ci (read-write of tenant acme, was read-only of tenant acme)"},
+		{"further", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Tenant, e.Cluster = "", true })},
+			"changed ci (read-only of the cluster, was read-only of tenant acme)"},
+		{"shorter", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Expires = end })},
+			"changed ci (expires 2027-01-31T00:00:00Z, was never)"},
+		{"another name", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Name = "cd" })},
+			"added cd (read-only of tenant acme); revoked ci"},
+		{"all at once", []Entry{ops, ci},
+			[]Entry{
+				with(ops, func(e *Entry) { e.Hash, e.Expires = Hash{8}, end }),
+				{Name: "new", Hash: Hash{3}, Role: model.RoleReadOnly, Cluster: true},
+			},
+			"added new (read-only of the cluster); revoked ci; changed ops (another token; " +
+				"expires 2027-01-31T00:00:00Z, was never)"},
 	} {
 		changes := ChangesBetween(tableOf(t, c.before...), tableOf(t, c.after...))
 		assert.Equal(t, c.says, changes.String(), c.name)

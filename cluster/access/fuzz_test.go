@@ -20,7 +20,10 @@ func FuzzSecret(f *testing.F) {
 	require.NoError(f, err)
 	table, problems := access.NewTable([]access.Entry{{Name: "ops", Hash: hash, Role: model.RoleAdmin, Cluster: true}})
 	require.Empty(f, problems)
-	for _, seed := range []string{good, good + "=", good[:len(good)-1], strings.ToUpper(good), "tiercel_", "", "\x00", strings.Replace(good, "c", "\n", 1)} {
+	for _, seed := range []string{
+		good, good + "=", good[:len(good)-1], strings.ToUpper(good), "tiercel_", "", "\x00",
+		strings.Replace(good, "c", "\n", 1),
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, secret string) {

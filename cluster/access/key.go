@@ -77,7 +77,8 @@ func (t *Table) Key(access string, now time.Time) (secret string, who *model.Pri
 	case k == nil:
 		return "", nil, model.Errorf(model.CodeUnauthenticated, op, "the access key is not known to this node")
 	case k.Expired(now):
-		return "", nil, model.Errorf(model.CodeUnauthenticated, op, "the key %q has expired at %s; ask for a new one", k.Name, k.Expires.UTC().Format(time.RFC3339))
+		return "", nil, model.Errorf(model.CodeUnauthenticated, op,
+			"the key %q has expired at %s; ask for a new one", k.Name, k.Expires.UTC().Format(time.RFC3339))
 	}
 	p := k.Principal()
 	return k.Secret, &p, nil

@@ -101,7 +101,8 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 	t := &Table{entries: append([]Entry(nil), entries...), byStart: make(map[uint64][]*Entry, len(entries))}
 	var problems []error
 	if count := len(entries) + len(keys); count > MaxTokens {
-		problems = append(problems, fmt.Errorf("there are %d tokens and keys; at most %d are allowed", count, MaxTokens))
+		problems = append(problems,
+			fmt.Errorf("there are %d tokens and keys; at most %d are allowed", count, MaxTokens))
 	}
 	names := make(map[string]bool, len(entries))
 	hashes := make(map[Hash]bool, len(entries))
@@ -176,5 +177,6 @@ func (t *Table) Identify(secret string, now time.Time) (*model.Principal, error)
 		return &p, nil
 	}
 	return nil, model.Errorf(model.CodeUnauthenticated, op,
-		"the token is not known to this node; it was revoked, is of another cluster, or has not reached this node's token file yet")
+		"the token is not known to this node; it was revoked, is of another cluster, or has not reached this node's "+
+			"token file yet")
 }

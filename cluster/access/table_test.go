@@ -32,7 +32,10 @@ func TestSecret_IsHashedAndReadBackInOneForm(t *testing.T) {
 	back, err := access.ParseHash(hash.String())
 	require.NoError(t, err)
 	assert.Equal(t, hash, back)
-	for _, bad := range []string{"", "tiercel_", "password", secret[:len(secret)-1], secret + "A", "Tiercel_" + secret[8:], secret[:len(secret)-1] + "!"} {
+	for _, bad := range []string{
+		"", "tiercel_", "password", secret[:len(secret)-1], secret + "A", "Tiercel_" + secret[8:],
+		secret[:len(secret)-1] + "!",
+	} {
 		_, err := access.HashOf(bad)
 		assert.Equal(t, model.CodeInvalidArgument, model.CodeOf(err), bad)
 	}
@@ -97,15 +100,23 @@ func TestNewTable_ListsAllThatIsWrongAndMakesNone(t *testing.T) {
 		says  []string
 	}{
 		{"all missing", access.Entry{}, []string{"name:", "role:", "tenant", "sha256:"}},
-		{"unknown role", access.Entry{Name: "a", Hash: other, Role: "root", Cluster: true}, []string{`"root" is not one of read-only`}},
-		{"both scopes", access.Entry{Name: "a", Hash: other, Role: model.RoleAdmin, Tenant: "x", Cluster: true}, []string{"not both"}},
+		{"unknown role", access.Entry{Name: "a", Hash: other, Role: "root", Cluster: true},
+			[]string{`"root" is not one of read-only`}},
+		{"both scopes", access.Entry{Name: "a", Hash: other, Role: model.RoleAdmin, Tenant: "x", Cluster: true},
+			[]string{"not both"}},
 		{"no scope", access.Entry{Name: "a", Hash: other, Role: model.RoleAdmin}, []string{"give the tenant"}},
 		{"bad tenant", access.Entry{Name: "a", Hash: other, Role: model.RoleAdmin, Tenant: "A B"}, []string{"tenant:"}},
-		{"bad name", access.Entry{Name: "a\nb", Hash: other, Role: model.RoleAdmin, Cluster: true}, []string{"printable ASCII"}},
-		{"the name of a node's own lines", access.Entry{Name: "node", Hash: other, Role: model.RoleAdmin, Cluster: true}, []string{"choose another"}},
-		{"the name of everybody's lines", access.Entry{Name: "anybody", Hash: other, Role: model.RoleAdmin, Cluster: true}, []string{"choose another"}},
-		{"the same name", access.Entry{Name: "good", Hash: other, Role: model.RoleAdmin, Cluster: true}, []string{"name is given twice"}},
-		{"the same secret", access.Entry{Name: "a", Hash: hash, Role: model.RoleAdmin, Cluster: true}, []string{"same hash"}},
+		{"bad name", access.Entry{Name: "a\nb", Hash: other, Role: model.RoleAdmin, Cluster: true},
+			[]string{"printable ASCII"}},
+		{"the name of a node's own lines",
+			access.Entry{Name: "node", Hash: other, Role: model.RoleAdmin, Cluster: true}, []string{"choose another"}},
+		{"the name of everybody's lines", access.Entry{
+			Name: "anybody", Hash: other, Role: model.RoleAdmin, Cluster: true,
+		}, []string{"choose another"}},
+		{"the same name", access.Entry{Name: "good", Hash: other, Role: model.RoleAdmin, Cluster: true},
+			[]string{"name is given twice"}},
+		{"the same secret", access.Entry{Name: "a", Hash: hash, Role: model.RoleAdmin, Cluster: true},
+			[]string{"same hash"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			table, problems := access.NewTable([]access.Entry{good, c.entry})

@@ -37,10 +37,13 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	found, next := c.Named(named, after, rows)
 	for _, n := range found {
 		state := pieceState(volumes[n.Extent.Volume], n.Extent)
-		if state == messages.ContentState_CONTENT_STATE_UNSPECIFIED || n.Upload != 0 || n.Tenant == model.SystemTenant || tenant != "" && n.Tenant != tenant {
+		if state == messages.ContentState_CONTENT_STATE_UNSPECIFIED || n.Upload != 0 ||
+			n.Tenant == model.SystemTenant || tenant != "" && n.Tenant != tenant {
 			continue
 		}
-		piece := &messages.AffectedFile{Tenant: n.Tenant, Path: n.Path, Version: n.Version, State: state, Volumes: []uint64{n.Extent.Volume}}
+		piece := &messages.AffectedFile{
+			Tenant: n.Tenant, Path: n.Path, Version: n.Version, State: state, Volumes: []uint64{n.Extent.Volume},
+		}
 		row := c.Version(n.Tenant, n.Path, n.Version)
 		piece.SizeBytes, piece.Old = row.GetSizeBytes(), row.Old()
 		if p.Files = Merge(p.Files, piece); len(p.Files) > max(limit, 1) {
@@ -93,7 +96,8 @@ func concerned(c *catalog.Catalog) map[uint64]concern {
 			w, _ := c.Worker(node)
 			return w.GetState()
 		})
-		if v := (concern{row: row, rest: restState(row, stands)}); stands.Lost || v.rest != messages.ContentState_CONTENT_STATE_UNSPECIFIED {
+		if v := (concern{row: row, rest: restState(row, stands)}); stands.Lost ||
+			v.rest != messages.ContentState_CONTENT_STATE_UNSPECIFIED {
 			volumes[row.Id] = v
 		}
 	}

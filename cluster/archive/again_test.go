@@ -38,7 +38,8 @@ func TestGap_OnlyWhatHasNotChangedSinceIsReplacedOrDeletedAgain(t *testing.T) {
 		assert.Equal(t, c.want, gap.Store(c.kept, c.now, !c.unsure), c.name)
 	}
 	unknown := archive.Gap{From: 100, RemovedAt: 99}
-	assert.Equal(t, archive.Aside, unknown.Store(row(120, 1), row(90, 2), true), "nothing is replaced when it is not known what the logs have in common")
+	assert.Equal(t, archive.Aside, unknown.Store(row(120, 1), row(90, 2), true),
+		"nothing is replaced when it is not known what the logs have in common")
 
 	gap := archive.Gap{From: 100, Common: 95}
 	assert.Equal(t, archive.Remove, gap.Missing(row(94, 1)))

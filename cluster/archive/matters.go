@@ -16,8 +16,8 @@ func Matters(cmd *messages.Command) bool {
 		return k.PutFile.GetFile().GetTenant() != model.SystemTenant
 	case *messages.Command_DeleteFile:
 		return k.DeleteFile.GetTenant() != model.SystemTenant
-	case *messages.Command_CheckStateHash, *messages.Command_MasterStarted, *messages.Command_UpdateJob, *messages.Command_ChangeWorkerState,
-		*messages.Command_SetStormBrake, *messages.Command_KeepMaster:
+	case *messages.Command_CheckStateHash, *messages.Command_MasterStarted, *messages.Command_UpdateJob,
+		*messages.Command_ChangeWorkerState, *messages.Command_SetStormBrake, *messages.Command_KeepMaster:
 		return false
 	}
 	return true

@@ -81,7 +81,9 @@ func follow(items []Item, generation, from uint64) (segments []Item, to uint64) 
 			segments = append(segments, i)
 		}
 	}
-	slices.SortFunc(segments, func(a, b Item) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	slices.SortFunc(segments, func(a, b Item) int {
+		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
+	})
 	to = from
 	needed := segments[:0]
 	for _, s := range segments {
@@ -127,7 +129,8 @@ func Plan(in Input) Output {
 	if in.Segments > 0 {
 		most = in.Segments
 	}
-	out.Checkpoint = in.Under == 0 && (to < in.Gone || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
+	out.Checkpoint = in.Under == 0 &&
+		(to < in.Gone || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
 	return out
 }
 
@@ -151,7 +154,8 @@ func retire(in Input, points []point) (out []Item) {
 		}
 	}
 	slices.SortFunc(out, func(a, b Item) int {
-		return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(max(a.Index, a.To), max(b.Index, b.To)), cmp.Compare(a.Part, b.Part))
+		return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(max(a.Index, a.To), max(b.Index, b.To)),
+			cmp.Compare(a.Part, b.Part))
 	})
 	return out
 }
@@ -162,5 +166,7 @@ func neededBy(kept []point, segment Item) bool {
 	if segment.Generation > kept[0].generation {
 		return true
 	}
-	return slices.ContainsFunc(kept, func(p point) bool { return p.generation == segment.Generation && segment.To > p.index })
+	return slices.ContainsFunc(kept, func(p point) bool {
+		return p.generation == segment.Generation && segment.To > p.index
+	})
 }

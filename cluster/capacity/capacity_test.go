@@ -14,7 +14,9 @@ const gib = 1 << 30
 
 // on is a worker on a file system of 100 GiB with 60 GiB free; limit 0: no limit of its own.
 func on(fileSystem string, limit, used uint64) capacity.Worker {
-	w := capacity.Worker{FileSystem: fileSystem, Total: 100 * gib, Free: 60 * gib, FileSystemTotal: 100 * gib, FileSystemFree: 60 * gib}
+	w := capacity.Worker{
+		FileSystem: fileSystem, Total: 100 * gib, Free: 60 * gib, FileSystemTotal: 100 * gib, FileSystemFree: 60 * gib,
+	}
 	if limit != 0 {
 		w.Total, w.Free = limit, min(w.Free, limit-used)
 	}
@@ -32,11 +34,16 @@ func TestParts_AFileSystemCountsOnce(t *testing.T) {
 		{"two on disks of their own", []capacity.Worker{on("a", 0, 0), on("b", 0, 0)}, 200 * gib, 120 * gib},
 		{"three on one disk", []capacity.Worker{on("a", 0, 0), on("a", 0, 0), on("a", 0, 0)}, 100 * gib, 60 * gib},
 		{"two whose file system is not known", []capacity.Worker{on("", 0, 0), on("", 0, 0)}, 200 * gib, 120 * gib},
-		{"limits by hand that fit on the disk", []capacity.Worker{on("a", 10*gib, 4*gib), on("a", 20*gib, 0)}, 30 * gib, 26 * gib},
-		{"limits by hand that are more than the disk has", []capacity.Worker{on("a", 80*gib, 0), on("a", 80*gib, 0)}, 100 * gib, 60 * gib},
-		{"a limit by hand beside a worker without", []capacity.Worker{on("a", 10*gib, 0), on("a", 0, 0)}, 100 * gib, 60 * gib},
-		{"a worker that is full beside one that is not", []capacity.Worker{on("a", 10*gib, 10*gib), on("a", 20*gib, 0)}, 30 * gib, 20 * gib},
-		{"two that share a disk, of which one has not heard how large it is", []capacity.Worker{on("a", 0, 0), {FileSystem: "a", Total: 100 * gib, Free: 60 * gib}}, 100 * gib, 60 * gib},
+		{"limits by hand that fit on the disk", []capacity.Worker{on("a", 10*gib, 4*gib), on("a", 20*gib, 0)},
+			30 * gib, 26 * gib},
+		{"limits by hand that are more than the disk has", []capacity.Worker{on("a", 80*gib, 0), on("a", 80*gib, 0)},
+			100 * gib, 60 * gib},
+		{"a limit by hand beside a worker without", []capacity.Worker{on("a", 10*gib, 0), on("a", 0, 0)},
+			100 * gib, 60 * gib},
+		{"a worker that is full beside one that is not", []capacity.Worker{on("a", 10*gib, 10*gib), on("a", 20*gib, 0)},
+			30 * gib, 20 * gib},
+		{"two that share a disk, of which one has not heard how large it is",
+			[]capacity.Worker{on("a", 0, 0), {FileSystem: "a", Total: 100 * gib, Free: 60 * gib}}, 100 * gib, 60 * gib},
 	} {
 		var sum capacity.Part
 		for _, p := range capacity.Parts(c.workers) {
@@ -45,7 +52,8 @@ func TestParts_AFileSystemCountsOnce(t *testing.T) {
 		assert.Equal(t, capacity.Part{Total: c.total, Free: c.free}, sum, c.what)
 	}
 	parts := capacity.Parts([]capacity.Worker{on("a", 0, 0), on("b", 0, 0), on("a", 0, 0)})
-	assert.Equal(t, []capacity.Part{{50 * gib, 30 * gib}, {100 * gib, 60 * gib}, {50 * gib, 30 * gib}}, parts, "workers on one disk share it equally")
+	assert.Equal(t, []capacity.Part{{50 * gib, 30 * gib}, {100 * gib, 60 * gib}, {50 * gib, 30 * gib}}, parts,
+		"workers on one disk share it equally")
 }
 
 func TestParts_NeverAddUpToMoreThanThereIs(t *testing.T) {

@@ -33,7 +33,8 @@ func (r *rig) affected(tenant string, state messages.ContentState, rows, limit i
 			assert.Equal(r.t, row.Version, f.Version)
 			assert.Equal(r.t, row.SizeBytes, f.SizeBytes)
 			name := strings.TrimPrefix(f.Tenant+":"+f.Path, "default:")
-			out = append(out, fmt.Sprint(name, " ", strings.ToLower(strings.TrimPrefix(f.State.String(), "CONTENT_")), f.Volumes))
+			out = append(out,
+				fmt.Sprint(name, " ", strings.ToLower(strings.TrimPrefix(f.State.String(), "CONTENT_")), f.Volumes))
 		}
 		after = g.Next
 	}
@@ -117,8 +118,10 @@ func TestAffected_NamesTheFilesThatNobodyCanReadAndNoOther(t *testing.T) {
 			of := func(state messages.ContentState, tenant string) []string {
 				return r.affected(tenant, state, rows, limit)
 			}
-			assert.Equal(t, all, of(messages.ContentState_CONTENT_STATE_UNSPECIFIED, ""), "%d rows, %d files a page", rows, limit)
-			assert.Equal(t, []string{all[0], all[1], all[3], all[4], all[5]}, of(messages.ContentState_CONTENT_LOST, ""))
+			assert.Equal(t, all, of(messages.ContentState_CONTENT_STATE_UNSPECIFIED, ""),
+				"%d rows, %d files a page", rows, limit)
+			assert.Equal(t, []string{all[0], all[1], all[3], all[4], all[5]},
+				of(messages.ContentState_CONTENT_LOST, ""))
 			assert.Equal(t, all[2:3], of(messages.ContentState_CONTENT_STRANDED, ""))
 			assert.Equal(t, all[6:], of(messages.ContentState_CONTENT_DAMAGED, "default"))
 			assert.Equal(t, all[:1], of(messages.ContentState_CONTENT_STATE_UNSPECIFIED, "acme"))

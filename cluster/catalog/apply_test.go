@@ -155,7 +155,8 @@ func TestMasterStarted_TermsOnlyGrow(t *testing.T) {
 	again := masterStarted("n-1", 3)
 	again.ProposedUnixMs = 9999
 	r.mustDo(again)
-	assert.Equal(t, int64(3000), r.c.Cluster().MasterSinceUnixMs, "said again, it is the same master since the same time")
+	assert.Equal(t, int64(3000), r.c.Cluster().MasterSinceUnixMs,
+		"said again, it is the same master since the same time")
 	r.refuses(model.CodeStaleEpoch, masterStarted("n-1", 2))
 	r.refuses(model.CodeStaleEpoch, masterStarted("n-2", 3))
 	r.refuses(model.CodeInvalidArgument, masterStarted("", 4))
@@ -182,7 +183,9 @@ func TestMasterStarted_LeavesOutNumbersThatALostPartOfTheLogMayHaveGiven(t *test
 	assert.Equal(t, lost+1500, second.Members[0].ReplicaGen)
 	cluster := r.c.Cluster()
 	assert.Len(t, cluster.NeverGiven, 1)
-	for gen, gave := range map[uint64]bool{lost - 1: true, lost: false, lost + 1499: false, lost + 1500: true, lost + 1501: false} {
+	for gen, gave := range map[uint64]bool{
+		lost - 1: true, lost: false, lost + 1499: false, lost + 1500: true, lost + 1501: false,
+	} {
 		assert.Equal(t, gave, catalog.Gave(cluster, gen), "%d", gen)
 	}
 	for term := range uint64(400) {

@@ -11,7 +11,8 @@ import (
 // accepted only from the master itself.
 func RefuseAsked(cmd *messages.Command) string {
 	switch cmd.GetKind().(type) {
-	case *messages.Command_OpenSession, *messages.Command_PutFile, *messages.Command_DeleteFile, *messages.Command_MoveFile, *messages.Command_ComposeFile,
+	case *messages.Command_OpenSession, *messages.Command_PutFile, *messages.Command_DeleteFile,
+		*messages.Command_MoveFile, *messages.Command_ComposeFile,
 		*messages.Command_StageExtents, *messages.Command_CommitUpload, *messages.Command_AbortUpload,
 		*messages.Command_SetVersioning, *messages.Command_ChangeVersion, *messages.Command_ChangeLink:
 	case nil:

@@ -23,9 +23,10 @@ func benchPuts(first, n int) []*messages.Command {
 		f := file(fmt.Sprintf("/datasets/corpus-%03d/part-%08d.bin", i%1000, i), 1024)
 		f.ModifiedUnixMs = 1_760_000_000_000 + int64(i)
 		f.ContentType = "application/octet-stream"
-		cmds[at] = as(3, uint64(i)+1, uint64(max(i-64, 0)), putFile(&messages.PutFile{File: f, Extents: []*messages.Extent{{
-			Volume: 1, Generation: 1, Offset: uint64(i) * 1100, RecordBytes: 1100, BodyBytes: 1024, HeaderCrc32C: 1,
-		}}}))
+		cmds[at] = as(3, uint64(i)+1, uint64(max(i-64, 0)),
+			putFile(&messages.PutFile{File: f, Extents: []*messages.Extent{{
+				Volume: 1, Generation: 1, Offset: uint64(i) * 1100, RecordBytes: 1100, BodyBytes: 1024, HeaderCrc32C: 1,
+			}}}))
 	}
 	return cmds
 }

@@ -263,6 +263,7 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 	case *messages.Command_RecoverCatalog, *messages.Command_AdoptCopy, *messages.Command_AdoptVolume:
 		return c.recovery(e)
 	}
-	c.halt(model.CodeInternal, "entry %d holds a command of kind %T that has no rule here; upgrade this node", e.index, kind)
+	c.halt(model.CodeInternal,
+		"entry %d holds a command of kind %T that has no rule here; upgrade this node", e.index, kind)
 	return nil
 }

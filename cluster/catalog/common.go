@@ -33,7 +33,8 @@ func CommonBelow(replaced *messages.ClusterRow, committed uint64, now *messages.
 	}
 	below := min(b[n].Index, committed+1)
 	if n < len(a) {
-		// Just below this index, the other log may have replaced entries of the last common master that the cluster still has.
+		// Just below this index, the other log may have replaced entries of the last common master that the cluster
+		// still has.
 		below = min(below, a[n].Index-min(a[n].Index, beforeStart))
 	}
 	return below

@@ -27,8 +27,10 @@ func TestCommonBelow_TheMastersTellWhereTwoLogsPart(t *testing.T) {
 		{"the old master went on alone", []start{{2, 10}}, []start{{2, 10}, {7, 500}}, 900, 500},
 		{"both had masters since", []start{{2, 10}, {3, 400}}, []start{{2, 10}, {7, 500}}, 900, 400 - 32},
 		{"the replaced log is short", []start{{2, 10}}, []start{{2, 10}, {7, 500}}, 450, 451},
-		{"the cluster has forgotten its first masters", []start{{2, 10}, {3, 40}}, []start{{3, 40}, {7, 500}}, 900, 500},
-		{"it has forgotten all that they have in common", []start{{2, 10}, {3, 40}}, []start{{7, 500}, {8, 600}}, 900, 0},
+		{"the cluster has forgotten its first masters", []start{{2, 10}, {3, 40}},
+			[]start{{3, 40}, {7, 500}}, 900, 500},
+		{"it has forgotten all that they have in common", []start{{2, 10}, {3, 40}},
+			[]start{{7, 500}, {8, 600}}, 900, 0},
 		{"nobody was master since", []start{{2, 10}}, []start{{2, 10}}, 900, 0},
 		{"nothing is known", nil, []start{{7, 500}}, 900, 0},
 	} {
@@ -36,5 +38,6 @@ func TestCommonBelow_TheMastersTellWhereTwoLogsPart(t *testing.T) {
 	}
 	other := row([]start{{2, 10}, {7, 500}})
 	other.Generation = 2
-	assert.Zero(t, catalog.CommonBelow(row([]start{{2, 10}}), 900, other), "the cluster was recovered or taken over since")
+	assert.Zero(t, catalog.CommonBelow(row([]start{{2, 10}}), 900, other),
+		"the cluster was recovered or taken over since")
 }

@@ -112,7 +112,8 @@ func (c *Catalog) checkMove(h *extentOwner, m *messages.ExtentMove) *messages.Co
 	case v == nil || v.row.State != messages.VolumeState_RETIRING:
 		return refuse("not_retiring", "volume", decimal(held.Volume))
 	case m.To.GetBodyBytes() != held.BodyBytes:
-		return refuse("size_mismatch", "size_bytes", decimal(held.BodyBytes), "held_bytes", decimal(m.To.GetBodyBytes()))
+		return refuse("size_mismatch", "size_bytes", decimal(held.BodyBytes),
+			"held_bytes", decimal(m.To.GetBodyBytes()))
 	}
 	return nil
 }
@@ -141,10 +142,13 @@ func (c *Catalog) ownerOf(move *messages.MoveExtents) (*extentOwner, *messages.C
 	}
 	row := c.Version(move.Tenant, move.Path, move.Version)
 	if row == nil || row.VersionID() != move.Version {
-		return nil, refuse("file_changed", "current_version", decimal(c.Version(move.Tenant, move.Path, 0).GetVersion()))
+		return nil, refuse("file_changed",
+			"current_version", decimal(c.Version(move.Tenant, move.Path, 0).GetVersion()))
 	}
 	key := rowKey(move.Tenant, move.Path, row)
-	return &extentOwner{key: key, file: row, tier: row.Tier, manifest: row.Manifest, chunks: map[uint32][]*messages.Extent{}}, nil
+	return &extentOwner{
+		key: key, file: row, tier: row.Tier, manifest: row.Manifest, chunks: map[uint32][]*messages.Extent{},
+	}, nil
 }
 
 // extentAt returns the extent at a position, or nil.

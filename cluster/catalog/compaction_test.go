@@ -20,7 +20,9 @@ func retireVolume(volume, generation uint64) *messages.Command {
 }
 
 func dropVolume(volume, generation uint64) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{Volume: volume, Generation: generation}}}
+	return &messages.Command{
+		Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{Volume: volume, Generation: generation}},
+	}
 }
 
 func moveExtents(move *messages.MoveExtents) *messages.Command {
@@ -128,17 +130,26 @@ func TestMoveExtents_IsRefusedWhenWhatItReadHasChanged(t *testing.T) {
 		change func(*messages.MoveExtents)
 		reason string
 	}{
-		"another version":     {func(m *messages.MoveExtents) { m.Version++ }, "file_changed"},
-		"another path":        {func(m *messages.MoveExtents) { m.Path = "/b" }, "file_changed"},
-		"another tenant":      {func(m *messages.MoveExtents) { m.Tenant = "other" }, "file_changed"},
-		"no such upload":      {func(m *messages.MoveExtents) { m.Upload = 99 }, "upload_gone"},
-		"another place":       {func(m *messages.MoveExtents) { m.Moves[0].Position = 7; m.Moves = m.Moves[:1] }, "extent_changed"},
-		"another extent":      {func(m *messages.MoveExtents) { m.Moves[0].From = row.Extents[1] }, "extent_changed"},
-		"fewer bytes":         {func(m *messages.MoveExtents) { m.Moves[0].To.BodyBytes-- }, "size_mismatch"},
-		"no moves":            {func(m *messages.MoveExtents) { m.Moves = nil }, "bad_field"},
-		"out of order":        {func(m *messages.MoveExtents) { m.Moves[0], m.Moves[1] = m.Moves[1], m.Moves[0] }, "bad_field"},
-		"too many":            {func(m *messages.MoveExtents) { m.Moves = make([]*messages.ExtentMove, catalog.MaxMovesPerCommand+1) }, "bad_field"},
-		"an empty move":       {func(m *messages.MoveExtents) { m.Moves[0] = &messages.ExtentMove{} }, "extent_changed"},
+		"another version": {func(m *messages.MoveExtents) { m.Version++ }, "file_changed"},
+		"another path":    {func(m *messages.MoveExtents) { m.Path = "/b" }, "file_changed"},
+		"another tenant":  {func(m *messages.MoveExtents) { m.Tenant = "other" }, "file_changed"},
+		"no such upload":  {func(m *messages.MoveExtents) { m.Upload = 99 }, "upload_gone"},
+		"another place": {func(m *messages.MoveExtents) {
+			m.Moves[0].Position = 7
+			m.Moves = m.Moves[:1]
+		}, "extent_changed"},
+		"another extent": {func(m *messages.MoveExtents) { m.Moves[0].From = row.Extents[1] }, "extent_changed"},
+		"fewer bytes":    {func(m *messages.MoveExtents) { m.Moves[0].To.BodyBytes-- }, "size_mismatch"},
+		"no moves":       {func(m *messages.MoveExtents) { m.Moves = nil }, "bad_field"},
+		"out of order": {func(m *messages.MoveExtents) {
+			m.Moves[0], m.Moves[1] = m.Moves[1], m.Moves[0]
+		}, "bad_field"},
+		"too many": {func(m *messages.MoveExtents) {
+			m.Moves = make([]*messages.ExtentMove, catalog.MaxMovesPerCommand+1)
+		}, "bad_field"},
+		"an empty move": {func(m *messages.MoveExtents) {
+			m.Moves[0] = &messages.ExtentMove{}
+		}, "extent_changed"},
 		"nowhere":             {func(m *messages.MoveExtents) { m.Moves[0].To.Volume = 99 }, "volume_unknown"},
 		"another tier":        {func(m *messages.MoveExtents) { m.Moves[0].To.Volume = 2 }, "volume_tier"},
 		"the retiring volume": {func(m *messages.MoveExtents) { m.Moves[0].To = row.Extents[0] }, "volume_closed"},
@@ -208,7 +219,9 @@ func TestNamed_FindsEveryExtentOnceWhateverThePage(t *testing.T) {
 	r := full(t)
 	r.mustDo(r.put("/z", 1, 2))
 	second := r.mustDo(createVolume(model.TierCritical, "n-1")).Id
-	r.mustDo(putFile(&messages.PutFile{File: file("/mixed", 30), Extents: append(r.extents(1, 10), r.extents(second, 20)...)}))
+	r.mustDo(putFile(&messages.PutFile{
+		File: file("/mixed", 30), Extents: append(r.extents(1, 10), r.extents(second, 20)...),
+	}))
 	want := r.named(1, 1_000_000)
 	require.Len(t, want, 1+70+65+2+1)
 	for _, rows := range []int{0, 1, 2, 3, 5, 8, 50} {

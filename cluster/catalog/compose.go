@@ -73,7 +73,9 @@ func (c *Catalog) endUpload(file *messages.FileAttributes) {
 }
 
 // composeParts returns the files that a command names, or refuses it if they cannot form the described file.
-func (c *Catalog) composeParts(file *messages.FileAttributes, compose *messages.ComposeFile) ([]composePart, *messages.CommandResult) {
+func (c *Catalog) composeParts(
+	file *messages.FileAttributes, compose *messages.ComposeFile,
+) ([]composePart, *messages.CommandResult) {
 	if len(compose.Parts) == 0 || len(compose.Parts) > model.MaxComposeParts {
 		return nil, refuse("too_large", "field", "parts", "limit", strconv.Itoa(model.MaxComposeParts))
 	}
@@ -113,7 +115,8 @@ func (c *Catalog) composeParts(file *messages.FileAttributes, compose *messages.
 // takeParts gives the extents of the parts to a file row: few inline, many in a manifest. Live bytes do not change.
 func (c *Catalog) takeParts(id uint64, row *messages.FileRow, parts []composePart) {
 	if len(parts) == 1 { // the manifest can stay as it is
-		row.Extents, row.Manifest, row.ManifestExtents = parts[0].row.Extents, parts[0].row.Manifest, parts[0].row.ManifestExtents
+		row.Extents, row.Manifest, row.ManifestExtents =
+			parts[0].row.Extents, parts[0].row.Manifest, parts[0].row.ManifestExtents
 		return
 	}
 	few := true

@@ -26,7 +26,9 @@ func compose(f *messages.FileAttributes, parts ...*messages.ComposePart) *messag
 
 func TestComposeFile_TakesOverTheContentOfItsParts(t *testing.T) {
 	const most = catalog.MaxInlineExtents
-	for _, sizes := range [][]int{{1}, {0}, {1, 1}, {most}, {most, 1}, {0, 3, 0}, {70}, {70, 2, 130}, {1, 200}, {64, 64}, {1, 0, 65, 1}} {
+	for _, sizes := range [][]int{
+		{1}, {0}, {1, 1}, {most}, {most, 1}, {0, 3, 0}, {70}, {70, 2, 130}, {1, 200}, {64, 64}, {1, 0, 65, 1},
+	} {
 		r := newRig(t)
 		r.mustDo(r.put("/f", 10, 10))
 		var parts []*messages.ComposePart
@@ -92,15 +94,19 @@ func TestComposeFile_RefusesWhatDoesNotFit(t *testing.T) {
 	r := newRig(t)
 	a, b := r.part("a", 1), r.part("b", 2)
 	large := &messages.ComposePart{Name: "large", Version: r.mustDo(putFile(&messages.PutFile{
-		File: &messages.FileAttributes{Tenant: "default", Path: "/parts/large", Tier: 2, SizeBytes: 10}, Extents: r.extents(2, 10),
+		File:    &messages.FileAttributes{Tenant: "default", Path: "/parts/large", Tier: 2, SizeBytes: 10},
+		Extents: r.extents(2, 10),
 	})).Version}
 	older := &messages.ComposePart{Name: "a", Version: a.Version - 1}
 	newer := file("/f", 30)
 	newer.Conditions = &messages.Conditions{MustExist: true}
 	for code, commands := range map[model.Code][]*messages.Command{
-		model.CodeTooLarge:           {compose(file("/f", 0)), compose(file("/f", 0), make([]*messages.ComposePart, model.MaxComposeParts+1)...)},
-		model.CodeConflict:           {compose(file("/f", 20), a, a), compose(file("/f", 10), older), compose(file("/f", 10), &messages.ComposePart{Name: "none"})},
-		model.CodeInvalidArgument:    {compose(file("/f", 31), a, b), compose(file("/f", 10), large), compose(file("/f", 10), &messages.ComposePart{Name: "../a"})},
+		model.CodeTooLarge: {compose(file("/f", 0)),
+			compose(file("/f", 0), make([]*messages.ComposePart, model.MaxComposeParts+1)...)},
+		model.CodeConflict: {compose(file("/f", 20), a, a), compose(file("/f", 10), older),
+			compose(file("/f", 10), &messages.ComposePart{Name: "none"})},
+		model.CodeInvalidArgument: {compose(file("/f", 31), a, b), compose(file("/f", 10), large),
+			compose(file("/f", 10), &messages.ComposePart{Name: "../a"})},
 		model.CodePreconditionFailed: {compose(newer, a, b)},
 	} {
 		for _, cmd := range commands {

@@ -20,9 +20,9 @@
 // Only one goroutine may use a catalog at a time. Read first: catalog.go (Apply), files.go, extents.go, sessions.go;
 // for old versions: versioning.go (the rules), versions.go, expiry.go. It
 // imports cluster/link (for links.go and link_*.go),
-// cluster/compaction (which volumes are damaged), cluster/model, cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota
-// (what a file counts), cluster/settings (which settings are shares), cluster/upgrade (which version brought what),
-// messages and store/kv. Its tests also import cluster/affected.
+// cluster/compaction (which volumes are damaged), cluster/model, cluster/tier, cluster/license (what a licence allows;
+// it verifies no signature), cluster/quota (what a file counts), cluster/settings (which settings are shares),
+// cluster/upgrade (which version brought what), messages and store/kv. Its tests also import cluster/affected.
 //
 // events.go records what happened to the cluster, within the limits of cluster/events.
 package catalog

@@ -143,7 +143,8 @@ func (c *Catalog) judgeAge(tenant, path string, row *messages.FileRow) (expired 
 func (c *Catalog) judgeVersionAge(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
 	rule := c.ruleFor(tenant, path)
 	if rule.KeepSeconds != 0 {
-		return c.older(row, rule.KeepSeconds) && (!row.DeleteMarker || c.before(tenant, path, row.VersionID()) == nil), ""
+		return c.older(row, rule.KeepSeconds) &&
+			(!row.DeleteMarker || c.before(tenant, path, row.VersionID()) == nil), ""
 	}
 	next := pastDirectory(rule.Prefix)
 	if key, _ := c.seek(ruleKey(tenant, path)); strings.HasPrefix(key, ruleKey(tenant, rule.Prefix)) {

@@ -14,7 +14,9 @@ import (
 )
 
 func expire(elapsed time.Duration) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_Expire{Expire: &messages.Expire{ElapsedMs: uint64(elapsed.Milliseconds())}}}
+	return &messages.Command{
+		Kind: &messages.Command_Expire{Expire: &messages.Expire{ElapsedMs: uint64(elapsed.Milliseconds())}},
+	}
 }
 
 // pass logs what a master logs during this time.
@@ -64,7 +66,9 @@ func TestExpire_AbortsIdleUploadsAndFreesPartsWithoutAnUpload(t *testing.T) {
 	s := settings.Defaults()
 	s.UploadExpirySeconds = 3600
 	r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}})
-	for _, path := range []string{"buckets/b", "uploads/busy", "parts/busy/1", "uploads/idle", "parts/idle/1", "parts/ended/1"} {
+	for _, path := range []string{
+		"buckets/b", "uploads/busy", "parts/busy/1", "uploads/idle", "parts/idle/1", "parts/ended/1",
+	} {
 		r.mustDo(r.put(model.RecordsDir+path, 1))
 	}
 	r.mustDo(r.put("/file", 1))
@@ -72,7 +76,9 @@ func TestExpire_AbortsIdleUploadsAndFreesPartsWithoutAnUpload(t *testing.T) {
 	assert.Len(t, r.versions(), 6, "only the part without an upload is gone")
 	r.mustDo(r.put(model.PartsDir+"busy/2", 1))
 	r.pass(59 * time.Minute)
-	assert.Equal(t, []string{"/.s3/buckets/b=1", "/.s3/parts/busy/1=1", "/.s3/parts/busy/2=1", "/.s3/uploads/busy=1", "/file=1"}, r.versions())
+	assert.Equal(t, []string{
+		"/.s3/buckets/b=1", "/.s3/parts/busy/1=1", "/.s3/parts/busy/2=1", "/.s3/uploads/busy=1", "/file=1",
+	}, r.versions())
 	r.pass(10 * time.Minute)
 	assert.Equal(t, []string{"/.s3/buckets/b=1", "/file=1"}, r.versions())
 	assert.Zero(t, r.c.ExpireAfter(), "an idle cluster logs nothing")

@@ -40,7 +40,8 @@ func ExtentState(vol *messages.VolumeRow, e *messages.Extent) State {
 // stands for the tier of the first one. held is the number of content bytes in them.
 func (c *Catalog) checkExtents(extents []*messages.Extent, tier uint32) (held uint64, refused *messages.CommandResult) {
 	for i, e := range extents {
-		if e.GetRecordBytes() == 0 || e.RecordBytes > MaxRecordBytes || e.BodyBytes > e.RecordBytes || e.Offset > MaxVolumeBytes {
+		if e.GetRecordBytes() == 0 || e.RecordBytes > MaxRecordBytes || e.BodyBytes > e.RecordBytes ||
+			e.Offset > MaxVolumeBytes {
 			return 0, refuse("bad_extent", "extent", strconv.Itoa(i))
 		}
 		v := c.volumes[e.Volume]
@@ -93,7 +94,8 @@ func (c *Catalog) release(extents []*messages.Extent) {
 	for _, e := range extents {
 		v := c.volumes[e.Volume]
 		if v == nil || v.row.LiveBytes < int64(e.RecordBytes) {
-			c.halt(model.CodeCorrupt, "volume %d has fewer live bytes than the record at %d that is released", e.Volume, e.Offset)
+			c.halt(model.CodeCorrupt,
+				"volume %d has fewer live bytes than the record at %d that is released", e.Volume, e.Offset)
 			return
 		}
 		v.row.LiveBytes -= int64(e.RecordBytes)
@@ -137,8 +139,8 @@ func (c *Catalog) chunk(id uint64, n uint32) []*messages.Extent {
 	return row.Extents
 }
 
-// lostSince returns a volume in which content was lost since a log index, out of inline extents and those of a manifest;
-// 0 if there is none. Losses are rare, so the extents are read only if one was logged since.
+// lostSince returns a volume in which content was lost since a log index, out of inline extents and those of a
+// manifest; 0 if there is none. Losses are rare, so the extents are read only if one was logged since.
 func (c *Catalog) lostSince(index uint64, extents []*messages.Extent, manifest uint64) (volume uint64) {
 	if c.lostAt <= index {
 		return 0

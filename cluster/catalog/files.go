@@ -127,7 +127,9 @@ func (c *Catalog) moveFile(e entry, move *messages.MoveFile) *messages.CommandRe
 
 // checkReplace checks the conditions and the quota of a write that replaces old. freed is what the command frees by
 // removing other files, in bytes as charged.
-func (c *Catalog) checkReplace(file *messages.FileAttributes, old *messages.FileRow, freed int64) *messages.CommandResult {
+func (c *Catalog) checkReplace(
+	file *messages.FileAttributes, old *messages.FileRow, freed int64,
+) *messages.CommandResult {
 	if refused := checkConditions(file.Conditions, old); refused != nil {
 		return refused
 	}
@@ -178,7 +180,9 @@ func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileR
 }
 
 // replaceFile stores a checked row and releases what old referred to, unless versioning keeps it.
-func (c *Catalog) replaceFile(e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow) *messages.CommandResult {
+func (c *Catalog) replaceFile(
+	e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
+) *messages.CommandResult {
 	if sameContent(file, old) && file.LinkStamp == nil {
 		row.Meta = old.Meta // its tags may have changed while the content was copied
 	}
@@ -198,7 +202,9 @@ func (c *Catalog) replaceFile(e entry, file *messages.FileAttributes, key string
 }
 
 // setFile stores a checked row without releasing what old referred to.
-func (c *Catalog) setFile(e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow) *messages.CommandResult {
+func (c *Catalog) setFile(
+	e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
+) *messages.CommandResult {
 	c.noteUpload(file, row)
 	c.setRow(key, row)
 	c.charge(file.Tenant, row, old)

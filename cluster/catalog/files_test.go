@@ -107,21 +107,39 @@ func TestPutFile_RefusesWhatNoRowShouldHold(t *testing.T) {
 		code  model.Code
 		spoil func(cmd *messages.Command, f *messages.FileAttributes)
 	}{
-		"tenant":       {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Tenant = "No" }},
-		"no tenant":    {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Tenant = "" }},
-		"path":         {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Path = "/a/../b" }},
-		"nul":          {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Path = "/a\x00b" }},
-		"long path":    {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Path = "/" + long }},
-		"no tier":      {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Tier = 0 }},
-		"tier 4":       {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Tier = 4 }},
-		"tier asked":   {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.TierAsked = 4 }},
-		"content type": {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.ContentType = long }},
-		"meta":         {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.Meta = map[string]string{"k": long} }},
-		"not UTF-8":    {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.ContentType = "\xff" }},
-		"key":          {model.CodeInvalidArgument, func(cmd *messages.Command, _ *messages.FileAttributes) { cmd.IdempotencyKey = long }},
-		"too large":    {model.CodeTooLarge, func(_ *messages.Command, f *messages.FileAttributes) { f.SizeBytes = 5<<40 + 1 }},
-		"size, more":   {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.SizeBytes++ }},
-		"size, less":   {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) { f.SizeBytes-- }},
+		"tenant": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.Tenant = "No" }},
+		"no tenant": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.Tenant = "" }},
+		"path": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.Path = "/a/../b" }},
+		"nul": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.Path = "/a\x00b" }},
+		"long path": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.Path = "/" + long }},
+		"no tier": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.Tier = 0 }},
+		"tier 4": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.Tier = 4 }},
+		"tier asked": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.TierAsked = 4 }},
+		"content type": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.ContentType = long }},
+		"meta": {model.CodeInvalidArgument, func(_ *messages.Command, f *messages.FileAttributes) {
+			f.Meta = map[string]string{"k": long}
+		}},
+		"not UTF-8": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.ContentType = "\xff" }},
+		"key": {model.CodeInvalidArgument, func(cmd *messages.Command, _ *messages.FileAttributes) {
+			cmd.IdempotencyKey = long
+		}},
+		"too large": {model.CodeTooLarge, func(_ *messages.Command, f *messages.FileAttributes) {
+			f.SizeBytes = 5<<40 + 1
+		}},
+		"size, more": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.SizeBytes++ }},
+		"size, less": {model.CodeInvalidArgument,
+			func(_ *messages.Command, f *messages.FileAttributes) { f.SizeBytes-- }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -149,20 +167,29 @@ func TestPutFile_ChecksEveryExtentAgainstTheVolumeRow(t *testing.T) {
 		want   model.Code
 		extent *messages.Extent
 	}{
-		"open":                       {"", &messages.Extent{Volume: 1, Generation: 1, Offset: 0, RecordBytes: 50}},
-		"open, leaving a gap":        {"", &messages.Extent{Volume: 1, Generation: 1, Offset: 999, RecordBytes: 50}},
-		"unknown volume":             {model.CodeVolumeSealed, &messages.Extent{Volume: 77, Generation: 1, RecordBytes: 50}},
-		"another generation":         {model.CodeVolumeSealed, &messages.Extent{Volume: 1, Generation: 2, RecordBytes: 50}},
-		"another tier":               {model.CodeInvalidArgument, &messages.Extent{Volume: 2, Generation: 1, RecordBytes: 50}},
-		"sealed, up to its end":      {"", &messages.Extent{Volume: 4, Generation: 1, Offset: 50, RecordBytes: 50}},
-		"sealed, beyond its end":     {model.CodeVolumeSealed, &messages.Extent{Volume: 4, Generation: 1, Offset: 51, RecordBytes: 50}},
-		"reopened":                   {"", &messages.Extent{Volume: 5, Generation: 2, Offset: 100, RecordBytes: 50}},
-		"reopened, below its start":  {model.CodeVolumeSealed, &messages.Extent{Volume: 5, Generation: 2, Offset: 99, RecordBytes: 50}},
-		"reopened, old generation":   {model.CodeVolumeSealed, &messages.Extent{Volume: 5, Generation: 1, Offset: 0, RecordBytes: 50}},
-		"no record":                  {model.CodeInvalidArgument, &messages.Extent{Volume: 1, Generation: 1}},
-		"record too large":           {model.CodeInvalidArgument, &messages.Extent{Volume: 1, Generation: 1, RecordBytes: 1 << 40}},
-		"more content than record":   {model.CodeInvalidArgument, &messages.Extent{Volume: 1, Generation: 1, RecordBytes: 5, BodyBytes: 6}},
-		"offset that would overflow": {model.CodeInvalidArgument, &messages.Extent{Volume: 4, Generation: 1, Offset: 1<<64 - 10, RecordBytes: 50}},
+		"open":                {"", &messages.Extent{Volume: 1, Generation: 1, Offset: 0, RecordBytes: 50}},
+		"open, leaving a gap": {"", &messages.Extent{Volume: 1, Generation: 1, Offset: 999, RecordBytes: 50}},
+		"unknown volume": {model.CodeVolumeSealed,
+			&messages.Extent{Volume: 77, Generation: 1, RecordBytes: 50}},
+		"another generation": {model.CodeVolumeSealed,
+			&messages.Extent{Volume: 1, Generation: 2, RecordBytes: 50}},
+		"another tier": {model.CodeInvalidArgument,
+			&messages.Extent{Volume: 2, Generation: 1, RecordBytes: 50}},
+		"sealed, up to its end": {"", &messages.Extent{Volume: 4, Generation: 1, Offset: 50, RecordBytes: 50}},
+		"sealed, beyond its end": {model.CodeVolumeSealed,
+			&messages.Extent{Volume: 4, Generation: 1, Offset: 51, RecordBytes: 50}},
+		"reopened": {"", &messages.Extent{Volume: 5, Generation: 2, Offset: 100, RecordBytes: 50}},
+		"reopened, below its start": {model.CodeVolumeSealed,
+			&messages.Extent{Volume: 5, Generation: 2, Offset: 99, RecordBytes: 50}},
+		"reopened, old generation": {model.CodeVolumeSealed,
+			&messages.Extent{Volume: 5, Generation: 1, Offset: 0, RecordBytes: 50}},
+		"no record": {model.CodeInvalidArgument, &messages.Extent{Volume: 1, Generation: 1}},
+		"record too large": {model.CodeInvalidArgument,
+			&messages.Extent{Volume: 1, Generation: 1, RecordBytes: 1 << 40}},
+		"more content than record": {model.CodeInvalidArgument,
+			&messages.Extent{Volume: 1, Generation: 1, RecordBytes: 5, BodyBytes: 6}},
+		"offset that would overflow": {model.CodeInvalidArgument,
+			&messages.Extent{Volume: 4, Generation: 1, Offset: 1<<64 - 10, RecordBytes: 50}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := setup(t)
@@ -189,18 +216,29 @@ func TestConditions_AreJudgedAgainstTheFileAsItIsNow(t *testing.T) {
 	}{
 		{"none, absent", false, func(uint64) *messages.Conditions { return nil }, "", model.CodeNotFound},
 		{"none, there", true, func(uint64) *messages.Conditions { return &messages.Conditions{} }, "", ""},
-		{"must not exist, absent", false, func(uint64) *messages.Conditions { return &messages.Conditions{MustNotExist: true} }, "", model.CodeNotFound},
-		{"must not exist, there", true, func(uint64) *messages.Conditions { return &messages.Conditions{MustNotExist: true} },
+		{"must not exist, absent", false, func(uint64) *messages.Conditions {
+			return &messages.Conditions{MustNotExist: true}
+		}, "", model.CodeNotFound},
+		{"must not exist, there", true,
+			func(uint64) *messages.Conditions { return &messages.Conditions{MustNotExist: true} },
 			model.CodePreconditionFailed, model.CodePreconditionFailed},
-		{"must exist, absent", false, func(uint64) *messages.Conditions { return &messages.Conditions{MustExist: true} },
+		{"must exist, absent", false,
+			func(uint64) *messages.Conditions { return &messages.Conditions{MustExist: true} },
 			model.CodePreconditionFailed, model.CodePreconditionFailed},
-		{"must exist, there", true, func(uint64) *messages.Conditions { return &messages.Conditions{MustExist: true} }, "", ""},
-		{"version, absent", false, func(v uint64) *messages.Conditions { return &messages.Conditions{Versions: []uint64{v}} },
+		{"must exist, there", true, func(uint64) *messages.Conditions {
+			return &messages.Conditions{MustExist: true}
+		}, "", ""},
+		{"version, absent", false,
+			func(v uint64) *messages.Conditions { return &messages.Conditions{Versions: []uint64{v}} },
 			model.CodePreconditionFailed, model.CodePreconditionFailed},
-		{"this version", true, func(v uint64) *messages.Conditions { return &messages.Conditions{Versions: []uint64{never, v}} }, "", ""},
-		{"another version", true, func(uint64) *messages.Conditions { return &messages.Conditions{Versions: []uint64{never}} },
+		{"this version", true, func(v uint64) *messages.Conditions {
+			return &messages.Conditions{Versions: []uint64{never, v}}
+		}, "", ""},
+		{"another version", true,
+			func(uint64) *messages.Conditions { return &messages.Conditions{Versions: []uint64{never}} },
 			model.CodePreconditionFailed, model.CodePreconditionFailed},
-		{"version 0, absent", false, func(uint64) *messages.Conditions { return &messages.Conditions{Versions: []uint64{0}} },
+		{"version 0, absent", false,
+			func(uint64) *messages.Conditions { return &messages.Conditions{Versions: []uint64{0}} },
 			model.CodePreconditionFailed, model.CodePreconditionFailed},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -14,13 +14,23 @@ import (
 // the state consistent.
 func FuzzApply(f *testing.F) {
 	for _, cmd := range []*messages.Command{
-		bootstrap(), openSession("n-gw", 2), createVolume(1, "n-1"), seal(1, 1, 9), reopen(1, 1, 9), masterStarted("n-1", 2),
-		putFile(&messages.PutFile{File: file("/a", 1), Extents: []*messages.Extent{{Volume: 1, Generation: 1, Offset: 1 << 20, RecordBytes: 9, BodyBytes: 1}}}),
+		bootstrap(), openSession("n-gw", 2), createVolume(1, "n-1"), seal(1, 1, 9), reopen(1, 1, 9),
+		masterStarted("n-1", 2),
+		putFile(&messages.PutFile{
+			File:    file("/a", 1),
+			Extents: []*messages.Extent{{Volume: 1, Generation: 1, Offset: 1 << 20, RecordBytes: 9, BodyBytes: 1}},
+		}),
 		deleteFile("/big", &messages.Conditions{Versions: []uint64{8}}), moveFile("/a", "/big", true),
 		as(6, 2, 1, stage(9, 65, []*messages.Extent{{Volume: 1, Generation: 1, RecordBytes: 9}})),
-		as(6, 2, 1, commitUpload(file("/u", 650), 9, 65)), as(5, 9, 9, abortUpload(9)), checkHash(11, make([]byte, 16)), {},
-		setQuota("default", 5), removeQuota("default"), retireVolume(1, 1), dropVolume(1, 1), moveExtents(&messages.MoveExtents{Tenant: "default", Path: "/a", Version: 7, Moves: []*messages.ExtentMove{{}}}),
-		{Kind: &messages.Command_RegisterWorker{RegisterWorker: &messages.RegisterWorker{Node: "n", Worker: &messages.WorkerRow{}}}},
+		as(6, 2, 1, commitUpload(file("/u", 650), 9, 65)), as(5, 9, 9, abortUpload(9)),
+		checkHash(11, make([]byte, 16)), {},
+		setQuota("default", 5), removeQuota("default"), retireVolume(1, 1), dropVolume(1, 1),
+		moveExtents(&messages.MoveExtents{
+			Tenant: "default", Path: "/a", Version: 7, Moves: []*messages.ExtentMove{{}},
+		}),
+		{Kind: &messages.Command_RegisterWorker{
+			RegisterWorker: &messages.RegisterWorker{Node: "n", Worker: &messages.WorkerRow{}},
+		}},
 	} {
 		f.Add([]byte(encode(f, cmd)))
 	}

@@ -28,7 +28,8 @@ func (c *Catalog) expiredOf(tenant string) *messages.ExpiredRow {
 // expiredBefore returns the end of the newest gap that began at or before a stamp, among the paths with a prefix.
 func expiredBefore(row *messages.ExpiredRow, prefix string, at uint64) (stamp uint64) {
 	for _, g := range row.Gaps {
-		if g.FromStamp <= at && (strings.HasPrefix(prefix, string(g.Prefix)) || strings.HasPrefix(string(g.Prefix), prefix)) {
+		if g.FromStamp <= at &&
+			(strings.HasPrefix(prefix, string(g.Prefix)) || strings.HasPrefix(string(g.Prefix), prefix)) {
 			stamp = max(stamp, g.BeforeStamp)
 		}
 	}
@@ -38,7 +39,9 @@ func expiredBefore(row *messages.ExpiredRow, prefix string, at uint64) (stamp ui
 // gapOf returns the gap that a removed version leaves. oldEnd keeps it from covering longer paths.
 func gapOf(path string, row *messages.FileRow) *gap {
 	path += oldEnd
-	return &gap{Prefix: []byte(path[:min(len(path), maxGapBytes)]), FromStamp: row.StoredStamp, BeforeStamp: row.ReplacedStamp}
+	return &gap{
+		Prefix: []byte(path[:min(len(path), maxGapBytes)]), FromStamp: row.StoredStamp, BeforeStamp: row.ReplacedStamp,
+	}
 }
 
 // addGaps records gaps of a tenant. If there are too many, it joins those that have the most in common.
@@ -51,7 +54,8 @@ func (c *Catalog) addGaps(tenant string, added []*gap) {
 		for _, g := range row.Gaps[1:] {
 			last := joined[len(joined)-1]
 			if start := last.Prefix[:min(len(last.Prefix), shared)]; bytes.HasPrefix(g.Prefix, start) {
-				last.Prefix, last.FromStamp, last.BeforeStamp = start, min(last.FromStamp, g.FromStamp), max(last.BeforeStamp, g.BeforeStamp)
+				last.Prefix, last.FromStamp, last.BeforeStamp =
+					start, min(last.FromStamp, g.FromStamp), max(last.BeforeStamp, g.BeforeStamp)
 			} else {
 				joined = append(joined, g)
 			}

@@ -23,7 +23,8 @@ func skipReplicaGens(row *messages.ClusterRow, next uint64) {
 		row.NeverGiven = append(row.NeverGiven, &messages.VolumeRange{From: row.NextReplicaGen, Below: next})
 	}
 	if len(row.NeverGiven) > maxNeverGiven {
-		// Merge the two oldest ranges. The numbers between them then count as never given, so copies with them are kept.
+		// Merge the two oldest ranges. The numbers between them then count as never given, so copies with them are
+		// kept.
 		row.NeverGiven[1].From = row.NeverGiven[0].From
 		row.NeverGiven = row.NeverGiven[1:]
 	}

@@ -64,8 +64,8 @@ func (c *Catalog) createJob(e entry, create *messages.CreateJob) *messages.Comma
 		c.drain(create.Subject, true)
 	}
 	c.setJob(&messages.JobRow{
-		Id: e.index, Kind: create.Kind, State: messages.JobState_RUNNING, Subject: create.Subject, Tier: create.Tier, Cause: create.Cause,
-		CreatedUnixMs: e.cmd.ProposedUnixMs, ChangedUnixMs: e.cmd.ProposedUnixMs,
+		Id: e.index, Kind: create.Kind, State: messages.JobState_RUNNING, Subject: create.Subject, Tier: create.Tier,
+		Cause: create.Cause, CreatedUnixMs: e.cmd.ProposedUnixMs, ChangedUnixMs: e.cmd.ProposedUnixMs,
 		TotalBytes: create.TotalBytes, TotalItems: create.TotalItems, BytesPerSecond: create.BytesPerSecond,
 	})
 	c.record(e, messages.EventRow_JOB_STARTED, &event{
@@ -109,16 +109,23 @@ func (c *Catalog) updateJob(e entry, update *messages.UpdateJob) *messages.Comma
 		return refuse("no_job", "job", decimal(update.GetId()))
 	case jobEnded(old.State):
 		return refuse("job_ended", "job", decimal(old.Id))
-	case update.OwnerGeneration < old.OwnerGeneration || update.OwnerGeneration == old.OwnerGeneration && update.OwnerTerm < old.OwnerTerm:
+	case update.OwnerGeneration < old.OwnerGeneration ||
+		update.OwnerGeneration == old.OwnerGeneration && update.OwnerTerm < old.OwnerTerm:
 		return refuse("stale_term", "term", decimal(old.OwnerTerm), "master", "a newer master")
-	case len(update.Blockers) > MaxJobNotes || slices.ContainsFunc(update.Blockers, func(b string) bool { return !validText(b, MaxDecisionBytes) }):
+	case len(update.Blockers) > MaxJobNotes ||
+		slices.ContainsFunc(update.Blockers, func(b string) bool { return !validText(b, MaxDecisionBytes) }):
 		return refuse("bad_field", "field", "blockers")
-	case len(update.Quarantined) > MaxJobNotes || slices.ContainsFunc(update.Quarantined, func(q *messages.JobQuarantine) bool { return !validText(q.Reason, MaxDecisionBytes) }):
+	case len(update.Quarantined) > MaxJobNotes ||
+		slices.ContainsFunc(update.Quarantined, func(q *messages.JobQuarantine) bool {
+			return !validText(q.Reason, MaxDecisionBytes)
+		}):
 		return refuse("bad_field", "field", "quarantined")
 	}
 	row := proto.CloneOf(old)
-	row.OwnerGeneration, row.OwnerTerm, row.ChangedUnixMs = update.OwnerGeneration, update.OwnerTerm, e.cmd.ProposedUnixMs
-	row.TotalBytes, row.DoneBytes, row.TotalItems, row.DoneItems = update.TotalBytes, update.DoneBytes, update.TotalItems, update.DoneItems
+	row.OwnerGeneration, row.OwnerTerm, row.ChangedUnixMs =
+		update.OwnerGeneration, update.OwnerTerm, e.cmd.ProposedUnixMs
+	row.TotalBytes, row.DoneBytes, row.TotalItems, row.DoneItems =
+		update.TotalBytes, update.DoneBytes, update.TotalItems, update.DoneItems
 	row.Blockers, row.Quarantined = update.Blockers, update.Quarantined
 	c.setJob(row)
 	return &messages.CommandResult{Id: row.Id}

@@ -12,11 +12,19 @@ import (
 )
 
 func createJob(kind messages.JobKind, subject string) *messages.Command {
-	return &messages.Command{ProposedUnixMs: 10, Kind: &messages.Command_CreateJob{CreateJob: &messages.CreateJob{Kind: kind, Subject: subject, Cause: "a test"}}}
+	return &messages.Command{
+		ProposedUnixMs: 10,
+		Kind: &messages.Command_CreateJob{
+			CreateJob: &messages.CreateJob{Kind: kind, Subject: subject, Cause: "a test"},
+		},
+	}
 }
 
 func changeJob(id uint64, to messages.JobState) *messages.Command {
-	return &messages.Command{ProposedUnixMs: 20, Kind: &messages.Command_ChangeJobState{ChangeJobState: &messages.ChangeJobState{Id: id, To: to}}}
+	return &messages.Command{
+		ProposedUnixMs: 20,
+		Kind:           &messages.Command_ChangeJobState{ChangeJobState: &messages.ChangeJobState{Id: id, To: to}},
+	}
 }
 
 func updateJob(id, term, done uint64) *messages.Command {
@@ -112,11 +120,16 @@ func TestDrain_ComesAndGoesWithItsJob(t *testing.T) {
 }
 
 func setSettings(ifVersion uint64, change func(*messages.Settings)) *messages.Command {
-	s := &messages.Settings{WeightFree: 0.4, WeightDisk: 0.3, WeightLoad: 0.2, WeightLatency: 0.1, WarnUsedShare: 0.8, FullUsedShare: 0.9, ReadOnlyUsedShare: 0.95}
+	s := &messages.Settings{
+		WeightFree: 0.4, WeightDisk: 0.3, WeightLoad: 0.2, WeightLatency: 0.1, WarnUsedShare: 0.8, FullUsedShare: 0.9,
+		ReadOnlyUsedShare: 0.95,
+	}
 	if change != nil {
 		change(s)
 	}
-	return &messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s, IfVersion: ifVersion}}}
+	return &messages.Command{
+		Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s, IfVersion: ifVersion}},
+	}
 }
 
 func TestSettings_AreChangedByCompareAndSetAndJudged(t *testing.T) {

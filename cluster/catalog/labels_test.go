@@ -58,7 +58,8 @@ func TestLicense_AMistypedLabelIsCorrectedByStartingAllWorkersWithTheRightOne(t 
 		assert.Equal(t, "esat", r.mustDo(start(1, "east")).Details[catalog.DetailKeptDC])
 		assert.Equal(t, "esat", r.mustDo(start(1, "east")).Details[catalog.DetailKeptDC], "its heartbeat says it again")
 		r.mustDo(start(3, "east"))
-		assert.Equal(t, []string{"esat/east", "esat/", "esat/east"}, labels(r), "%s: nobody is elsewhere on the way", level)
+		assert.Equal(t, []string{"esat/east", "esat/", "esat/east"}, labels(r),
+			"%s: nobody is elsewhere on the way", level)
 		assert.Empty(t, r.mustDo(start(2, "east")).Details, level)
 		assert.Equal(t, []string{"east/", "east/", "east/"}, labels(r), level)
 	}
@@ -86,7 +87,8 @@ func TestLicense_ARefusedWorkerHearsAllDatacentersOfTheCluster(t *testing.T) {
 	r.mustDo(remove("d-2", true))
 	r.mustDo(remove("d-3", true))
 	r.mustDo(setLicense("professional", 200, 1000))
-	res := r.refuses(model.CodeLicenseDenied, register("d-9", func(w *messages.WorkerRow) { w.RaftId, w.Dc = 109, "east" }))
+	res := r.refuses(model.CodeLicenseDenied,
+		register("d-9", func(w *messages.WorkerRow) { w.RaftId, w.Dc = 109, "east" }))
 	assert.Equal(t, "east and west", res.Details["cluster_dc"])
 	assert.Contains(t, res.Message, "the node is in datacenter east and the cluster in east and west, and")
 	assert.Contains(t, res.Message, "start it with the right one")

@@ -145,7 +145,8 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 			return c.unlicensed(d)
 		}
 	}
-	if t.DiskPreference != "" && t.DiskPreference != "any" && (set.DiskAsked || t.DiskPreference != old.DiskPreference) {
+	if t.DiskPreference != "" && t.DiskPreference != "any" &&
+		(set.DiskAsked || t.DiskPreference != old.DiskPreference) {
 		return c.unlicensed(c.grant().Deny(license.DiskPlacement))
 	}
 	return nil

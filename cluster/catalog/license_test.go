@@ -16,13 +16,16 @@ import (
 
 // setLicense installs a licence that was issued at 1 and ends at a time.
 func setLicense(level string, at, expires int64) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_SetLicense{SetLicense: &messages.SetLicense{AtUnixMs: at, License: &messages.LicenseRow{
-		Id: "l-" + level, Customer: "a test", Level: level, IssuedUnixMs: 1, ExpiresUnixMs: expires,
-	}}}}
+	return &messages.Command{Kind: &messages.Command_SetLicense{SetLicense: &messages.SetLicense{AtUnixMs: at,
+		License: &messages.LicenseRow{
+			Id: "l-" + level, Customer: "a test", Level: level, IssuedUnixMs: 1, ExpiresUnixMs: expires,
+		}}}}
 }
 
 func noteTime(at int64) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_NoteLicenseTime{NoteLicenseTime: &messages.NoteLicenseTime{AtUnixMs: at}}}
+	return &messages.Command{
+		Kind: &messages.Command_NoteLicenseTime{NoteLicenseTime: &messages.NoteLicenseTime{AtUnixMs: at}},
+	}
 }
 
 func setTier(row *messages.TierRow) *messages.Command {
@@ -62,7 +65,10 @@ func (r *rig) asked(path string, tier, asked uint32) *messages.Command {
 var everyLevel = []license.Level{"", license.Free, license.Standard, license.Professional, license.Enterprise}
 
 // tries runs a command at each level on a cluster of its own.
-func tries(t *testing.T, feature license.Feature, has map[license.Level]bool, lowest license.Level, try func(r *rig) *messages.Command) {
+func tries(
+	t *testing.T, feature license.Feature, has map[license.Level]bool, lowest license.Level,
+	try func(r *rig) *messages.Command,
+) {
 	t.Helper()
 	for _, level := range everyLevel {
 		r := licensed(t, level)
@@ -79,13 +85,17 @@ func tries(t *testing.T, feature license.Feature, has map[license.Level]bool, lo
 }
 
 var (
-	fromStandard     = map[license.Level]bool{license.Standard: true, license.Professional: true, license.Enterprise: true}
+	fromStandard = map[license.Level]bool{
+		license.Standard: true, license.Professional: true, license.Enterprise: true,
+	}
 	fromProfessional = map[license.Level]bool{license.Professional: true, license.Enterprise: true}
 	onlyEnterprise   = map[license.Level]bool{license.Enterprise: true}
 )
 
 func TestLicense_WorkersJoinUpToTheNumberOfTheLevel(t *testing.T) {
-	for level, limit := range map[license.Level]int{"": 1, license.Free: 1, license.Standard: 2, license.Professional: 5, license.Enterprise: 12} {
+	for level, limit := range map[license.Level]int{
+		"": 1, license.Free: 1, license.Standard: 2, license.Professional: 5, license.Enterprise: 12,
+	} {
 		r := licensed(t, level)
 		for n := 2; n <= limit; n++ {
 			r.mustDo(r.joins(n))
@@ -104,9 +114,15 @@ func TestLicense_WorkersJoinUpToTheNumberOfTheLevel(t *testing.T) {
 }
 
 func TestLicense_TiersAndCopies(t *testing.T) {
-	tries(t, license.Synchronous, fromProfessional, license.Professional, func(r *rig) *messages.Command { return r.asked("/a", 1, 1) })
-	tries(t, license.Tiered, fromStandard, license.Standard, func(r *rig) *messages.Command { return r.asked("/a", 2, 2) })
-	all := map[license.Level]bool{"": true, license.Free: true, license.Standard: true, license.Professional: true, license.Enterprise: true}
+	tries(t, license.Synchronous, fromProfessional, license.Professional, func(r *rig) *messages.Command {
+		return r.asked("/a", 1, 1)
+	})
+	tries(t, license.Tiered, fromStandard, license.Standard, func(r *rig) *messages.Command {
+		return r.asked("/a", 2, 2)
+	})
+	all := map[license.Level]bool{
+		"": true, license.Free: true, license.Standard: true, license.Professional: true, license.Enterprise: true,
+	}
 	tries(t, "", all, "", func(r *rig) *messages.Command { return r.asked("/a", 3, 3) })
 	for _, tier := range []uint32{1, 2, 3} {
 		tries(t, "", all, "", func(r *rig) *messages.Command { return r.asked("/a", tier, 0) })
@@ -114,13 +130,21 @@ func TestLicense_TiersAndCopies(t *testing.T) {
 	tries(t, license.Synchronous, fromProfessional, license.Professional, func(r *rig) *messages.Command {
 		return setTier(&messages.TierRow{Tier: 1, Copies: 3, MinCopies: 1})
 	})
-	tries(t, license.Tiered, fromStandard, license.Standard, func(r *rig) *messages.Command { return setTier(&messages.TierRow{Tier: 3, Copies: 2}) })
-	tries(t, license.Synchronous, fromProfessional, license.Professional, func(r *rig) *messages.Command { return createVolume(model.TierCritical, "w-1", "w-2") })
-	tries(t, license.Tiered, fromStandard, license.Standard, func(r *rig) *messages.Command { return createVolume(model.TierImportant, "w-1", "w-2") })
+	tries(t, license.Tiered, fromStandard, license.Standard, func(r *rig) *messages.Command {
+		return setTier(&messages.TierRow{Tier: 3, Copies: 2})
+	})
+	tries(t, license.Synchronous, fromProfessional, license.Professional, func(r *rig) *messages.Command {
+		return createVolume(model.TierCritical, "w-1", "w-2")
+	})
+	tries(t, license.Tiered, fromStandard, license.Standard, func(r *rig) *messages.Command {
+		return createVolume(model.TierImportant, "w-1", "w-2")
+	})
 }
 
 func TestLicense_ALimitOfATenantIsSetFromStandardOnAndTakenAwayAtAnyLevel(t *testing.T) {
-	tries(t, license.Quotas, fromStandard, license.Standard, func(*rig) *messages.Command { return setQuota("default", 1000) })
+	tries(t, license.Quotas, fromStandard, license.Standard, func(*rig) *messages.Command {
+		return setQuota("default", 1000)
+	})
 	r := licensed(t, license.Standard)
 	r.mustDo(setQuota("default", 1000))
 	r.mustDo(noteTime(1000)) // it has expired
@@ -134,7 +158,9 @@ func TestLicense_DisksRebalanceAndDatacenters(t *testing.T) {
 	tries(t, license.DiskPlacement, fromProfessional, license.Professional, func(r *rig) *messages.Command {
 		return setTier(&messages.TierRow{Tier: 2, DiskPreference: "ssd"})
 	})
-	tries(t, license.AutoRebalance, onlyEnterprise, license.Enterprise, func(r *rig) *messages.Command { return createJob(messages.JobKind_REBALANCE, "") })
+	tries(t, license.AutoRebalance, onlyEnterprise, license.Enterprise, func(r *rig) *messages.Command {
+		return createJob(messages.JobKind_REBALANCE, "")
+	})
 	tries(t, license.AutoRebalance, onlyEnterprise, license.Enterprise, func(r *rig) *messages.Command {
 		return setSettings(0, func(s *messages.Settings) { s.AutoRebalance = true })
 	})
@@ -164,7 +190,9 @@ func TestLicense_UnlicensedSettingsThatAreThereMayStay(t *testing.T) {
 	r.mustDo(setTier(&messages.TierRow{Tier: 1, Copies: 3, MinCopies: 2, DiskPreference: "nvme"}))
 	r.mustDo(setSettings(0, func(s *messages.Settings) { s.AutoRebalance = true }))
 	r.mustDo(setLicense("free", 200, 1000))
-	r.mustDo(setTier(&messages.TierRow{Tier: 1, Copies: 3, MinCopies: 2, DiskPreference: "nvme", Prefixes: []string{"/more/"}}))
+	r.mustDo(setTier(&messages.TierRow{
+		Tier: 1, Copies: 3, MinCopies: 2, DiskPreference: "nvme", Prefixes: []string{"/more/"},
+	}))
 	r.mustDo(setTier(&messages.TierRow{Tier: 1, Copies: 1, DiskPreference: "any"}))
 	r.mustDo(setSettings(0, func(s *messages.Settings) { s.AutoRebalance, s.BackgroundBytesPerSecond = true, 9 }))
 }
@@ -238,7 +266,10 @@ func goesOn(t *testing.T, r *rig) {
 	end.GetSealVolume().Intact = []string{"w-2", "w-3", "w-4"}
 	r.mustDo(end)
 	r.mustDo(transition("w-4", messages.WorkerState_HEALTHY, messages.WorkerState_DECOMMISSIONED, 10))
-	for _, kind := range []messages.JobKind{messages.JobKind_REPAIR, messages.JobKind_EVACUATION, messages.JobKind_DRAIN, messages.JobKind_SCRUB, messages.JobKind_ADAPT} {
+	for _, kind := range []messages.JobKind{
+		messages.JobKind_REPAIR, messages.JobKind_EVACUATION, messages.JobKind_DRAIN, messages.JobKind_SCRUB,
+		messages.JobKind_ADAPT,
+	} {
 		r.mustDo(createJob(kind, "w-5"))
 	}
 	added := r.mustDo(r.change(4, []string{"w-1"}))
@@ -307,11 +338,13 @@ func TestLicense_ARetryOfAWriteFromBeforeIsAnsweredAsThen(t *testing.T) {
 func TestLicense_FactsThatCannotBeAreRefused(t *testing.T) {
 	r := licensed(t, license.Standard)
 	for name, wrong := range map[string]func(*messages.SetLicense){
-		"none":                       func(s *messages.SetLicense) { s.License = nil },
-		"no id":                      func(s *messages.SetLicense) { s.License.Id = "" },
-		"no customer":                func(s *messages.SetLicense) { s.License.Customer = "" },
-		"an unknown level":           func(s *messages.SetLicense) { s.License.Level = "gold" },
-		"too long a cluster":         func(s *messages.SetLicense) { s.License.Cluster = strings.Repeat("x", catalog.MaxNameBytes+1) },
+		"none":             func(s *messages.SetLicense) { s.License = nil },
+		"no id":            func(s *messages.SetLicense) { s.License.Id = "" },
+		"no customer":      func(s *messages.SetLicense) { s.License.Customer = "" },
+		"an unknown level": func(s *messages.SetLicense) { s.License.Level = "gold" },
+		"too long a cluster": func(s *messages.SetLicense) {
+			s.License.Cluster = strings.Repeat("x", catalog.MaxNameBytes+1)
+		},
 		"no time":                    func(s *messages.SetLicense) { s.License.ExpiresUnixMs = 1 },
 		"a proposer without a clock": func(s *messages.SetLicense) { s.AtUnixMs = 0 },
 	} {

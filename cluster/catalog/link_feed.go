@@ -37,7 +37,8 @@ func (c *Catalog) dispatchLinked(e entry) *messages.CommandResult {
 	}
 	res := c.dispatch(e)
 	for _, old := range before {
-		if row := c.fileAt(fileKey(tenant, old.Path)); row.GetVersion() != old.Row.GetVersion() || !proto.Equal(row, old.Row) {
+		if row := c.fileAt(fileKey(tenant, old.Path)); row.GetVersion() != old.Row.GetVersion() ||
+			!proto.Equal(row, old.Row) {
 			c.noteChange(e, c.linkOver(tenant, old.Path), old, row, keepsContent(e.cmd, file, old.Row))
 		}
 	}
@@ -66,7 +67,8 @@ func (c *Catalog) pathsOf(cmd *messages.Command, file *messages.FileAttributes) 
 			return tenant, append(paths, deleted...)
 		}
 		row := c.Version(tenant, path, k.ChangeVersion.GetVersionId())
-		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE && row.VersionID() != c.Newest(tenant, path).VersionID() {
+		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE &&
+			row.VersionID() != c.Newest(tenant, path).VersionID() {
 			return "", nil // each cluster has a history of its own
 		}
 		return tenant, []string{path}
@@ -94,12 +96,14 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 	}
 	stamp := link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs)
 	if old.Stamp != nil && link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs()) {
-		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1 // another tier or other tags must not undo a write
+		// another tier or other tags must not undo a write
+		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1
 	}
 	c.stampPath(e, l, old.Path, row, stamp)
 	l.row.Changes++
 	p := &messages.LinkPending{
-		SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: row.GetSizeBytes(), Change: l.row.Changes, FirstChange: l.row.Changes,
+		SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: row.GetSizeBytes(), Change: l.row.Changes,
+		FirstChange: l.row.Changes,
 	}
 	unsent := []*messages.LinkPending{c.dequeue(l, old.Path)}
 	if move := e.cmd.GetMoveFile(); row == nil {
@@ -113,7 +117,8 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 	}
 	for _, earlier := range unsent { // or a file that changes all the time would hide its lag
 		if earlier != nil {
-			p.SinceUnixMs, p.FirstChange = min(p.SinceUnixMs, earlier.SinceUnixMs), min(p.FirstChange, earlier.FirstChange)
+			p.SinceUnixMs, p.FirstChange =
+				min(p.SinceUnixMs, earlier.SinceUnixMs), min(p.FirstChange, earlier.FirstChange)
 		}
 	}
 	c.enqueue(l, old.Path, p)
@@ -200,8 +205,8 @@ func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
 // enqueueFound queues paths on which a walk found a difference. A file from before the link is stamped with the time at
 // which it was modified, in an epoch before the first, so every change since then wins against it.
 //
-// A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets a
-// new change number: an ack that is under way may be about a change that the other cluster has forgotten.
+// A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets
+// a new change number: an ack that is under way may be about a change that the other cluster has forgotten.
 func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry) *messages.CommandResult {
 	if refused := c.checkEntries(l, found); refused != nil {
 		return refused
@@ -212,13 +217,17 @@ func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry)
 			continue
 		}
 		if state.Stamp == nil {
-			stamp := &messages.LinkStamp{Link: l.row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin()}
+			stamp := &messages.LinkStamp{
+				Link: l.row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin(),
+			}
 			c.stampPath(e, l, f.Path, state.Row, stamp)
 		}
 		since := max(f.Pending.GetSinceUnixMs(), 0)
 		p := c.dequeue(l, f.Path)
 		if p == nil {
-			p = &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: state.Row.GetSizeBytes()}
+			p = &messages.LinkPending{
+				Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: state.Row.GetSizeBytes(),
+			}
 		}
 		l.row.Changes++
 		p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.row.Changes
@@ -231,7 +240,8 @@ func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry)
 // the others to the queue that their ack names.
 func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messages.CommandResult {
 	for i, ack := range acks.GetAcks() {
-		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" || !validText(ack.GetReason(), link.MaxReasonBytes) {
+		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" ||
+			!validText(ack.GetReason(), link.MaxReasonBytes) {
 			return refuse("bad_field", "field", "acks")
 		}
 	}

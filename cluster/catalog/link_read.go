@@ -20,7 +20,8 @@ const maxCountedConflicts = 10_000
 // there is no such link, and invalid_argument for paths outside of it.
 func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64) (*messages.LinkPage, error) {
 	site := &messages.LinkSite{
-		Cluster: c.cluster.GetClusterId(), Generation: c.cluster.GetGeneration(), Origin: c.linkOrigin(), NowUnixMs: now, SentUntilUnixMs: now,
+		Cluster: c.cluster.GetClusterId(), Generation: c.cluster.GetGeneration(), Origin: c.linkOrigin(),
+		NowUnixMs: now, SentUntilUnixMs: now,
 	}
 	page := &messages.LinkPage{Site: site}
 	if q.GetOf() == messages.LinkQuery_NAMES {
@@ -95,7 +96,9 @@ func (c *Catalog) readQueue(l *linkEnd, q *messages.LinkQuery, page *messages.Li
 // held files, which may need the room that they free, nor for the first copy.
 func (c *Catalog) oldestWrite(l *linkEnd) uint64 {
 	oldest := l.row.Changes + 1
-	for _, queue := range []messages.LinkQueue{messages.LinkQueue_LINK_FRESH, messages.LinkQueue_LINK_LARGE, messages.LinkQueue_LINK_HUGE} {
+	for _, queue := range []messages.LinkQueue{
+		messages.LinkQueue_LINK_FRESH, messages.LinkQueue_LINK_LARGE, messages.LinkQueue_LINK_HUGE,
+	} {
 		if key, path := c.seek(l.queuePrefix(queue)); strings.HasPrefix(key, l.queuePrefix(queue)) {
 			oldest = min(oldest, c.pendingAt(l, path).FirstChange)
 		}
@@ -139,7 +142,8 @@ func (c *Catalog) readLinkedFiles(l *linkEnd, q *messages.LinkQuery, page *messa
 			break
 		}
 		state := brief(c.linkEntry(l, path))
-		digest.add(path, fmt.Sprint(state.Stamp.GetTimeUs(), cmp.Or(state.Stamp.GetOrigin(), page.Site.Origin), state.Lost))
+		digest.add(path,
+			fmt.Sprint(state.Stamp.GetTimeUs(), cmp.Or(state.Stamp.GetOrigin(), page.Site.Origin), state.Lost))
 		page.Entries, after = append(page.Entries, state), path
 		size += proto.Size(state)
 	}

@@ -41,7 +41,8 @@ func extraManifest(e entry, n int) uint64 { return 1<<63 | e.index<<12 | uint64(
 
 // checkRoom refuses an incoming change that does not fit the quota, together with the file that it must keep.
 func (c *Catalog) checkRoom(l *linkEnd, incoming, local *messages.LinkEntry, charge int64) *messages.CommandResult {
-	if link.HasContent(local.Row, incoming) && link.SameVersion(local.Row, incoming.Stamp, incoming.Row.ModifiedUnixMs) {
+	if link.HasContent(local.Row, incoming) &&
+		link.SameVersion(local.Row, incoming.Stamp, incoming.Row.ModifiedUnixMs) {
 		return c.checkQuota(l.row.Scope.Tenant, charge-quota.Charged(local.Row))
 	}
 	if link.Conflicts(incoming, local) {
@@ -70,7 +71,8 @@ func (c *Catalog) checkEntries(l *linkEnd, entries []*messages.LinkEntry) *messa
 	scope, seen := l.row.Scope, make(map[string]bool, len(entries))
 	for i, in := range entries {
 		path := in.GetPath()
-		if i >= link.MaxEntries || seen[path] || c.checkName(scope.Tenant, path) != nil || !link.Covers(scope, scope.Tenant, path) {
+		if i >= link.MaxEntries || seen[path] || c.checkName(scope.Tenant, path) != nil ||
+			!link.Covers(scope, scope.Tenant, path) {
 			return refuse("bad_field", "field", "entries")
 		}
 		seen[path] = true
@@ -84,7 +86,8 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		return refused
 	}
 	for _, in := range entries {
-		if !link.ValidStamp(in.Stamp, l.row.Scope.Id) || in.Row != nil && c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
+		if !link.ValidStamp(in.Stamp, l.row.Scope.Id) ||
+			in.Row != nil && c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
 			return refuse("bad_field", "field", "entries")
 		}
 	}
@@ -140,11 +143,13 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 		return messages.LinkVerdict_LINK_NO_QUOTA
 	}
 	if in.Row == nil {
-		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path}) // without a file, only the tombstone is left
+		// without a file, only the tombstone is left
+		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path})
 	} else {
 		file := link.Attributes(tenant, in)
 		row := c.newRow(e, file)
-		row.Extents, row.Manifest, row.ManifestExtents = source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
+		row.Extents, row.Manifest, row.ManifestExtents =
+			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
 		c.share(row, extraManifest(e, 2*n))
 		c.replaceFile(e, file, fileKey(tenant, in.Path), proto.CloneOf(local.Row), row)
 	}
@@ -160,7 +165,9 @@ const maxWholeBytes = 4 << 20
 
 // awaitContent returns the verdict if the quota has room for a file that must be sent. Its parts need that room beside
 // the file that they will replace. The parts of a file that cannot fit are dropped, or they would hold up all others.
-func (c *Catalog) awaitContent(l *linkEnd, in, local *messages.LinkEntry, charge int64, verdict messages.LinkVerdict) messages.LinkVerdict {
+func (c *Catalog) awaitContent(
+	l *linkEnd, in, local *messages.LinkEntry, charge int64, verdict messages.LinkVerdict,
+) messages.LinkVerdict {
 	parts := c.arriving(l, in.Path)
 	for _, part := range parts {
 		charge -= quota.Charged(part.Row)

@@ -46,7 +46,8 @@ func (c *Catalog) findLink(matches func(*messages.LinkScope) bool) *linkEnd {
 
 func (c *Catalog) linkNamed(ref *messages.LinkRef) *linkEnd {
 	return c.findLink(func(s *messages.LinkScope) bool {
-		return s.Name == ref.GetName() && (ref.Id == 0 || ref.Id == s.Id) && (ref.Tenant == "" || ref.Tenant == s.Tenant)
+		return s.Name == ref.GetName() && (ref.Id == 0 || ref.Id == s.Id) &&
+			(ref.Tenant == "" || ref.Tenant == s.Tenant)
 	})
 }
 
@@ -141,7 +142,8 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 		return &messages.CommandResult{Version: e.index}
 	case strings.HasPrefix(left, idKey(prefixLinked, scope.Id)): // its id was used before
 		return refuse("bad_field", "field", "id")
-	case old != nil && (asked.Dial != nil || old.row.Dial != nil || old.row.Peer != asked.Peer || old.row.Scope.Tenant != scope.Tenant ||
+	case old != nil && (asked.Dial != nil || old.row.Dial != nil || old.row.Peer != asked.Peer ||
+		old.row.Scope.Tenant != scope.Tenant ||
 		old.row.Terms.Role.Source == own): // a source is never made a target without an operator of its own
 		return refuse("link_exists", "link", scope.Name)
 	case other != nil:

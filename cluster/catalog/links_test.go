@@ -21,7 +21,9 @@ func changeLink(change *messages.ChangeLink) *messages.Command {
 }
 
 func createLink(scope *messages.LinkScope, peer string) *messages.Command {
-	return changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Create{Create: &messages.LinkRow{Scope: scope, Peer: peer}}})
+	return changeLink(&messages.ChangeLink{
+		Kind: &messages.ChangeLink_Create{Create: &messages.LinkRow{Scope: scope, Peer: peer}},
+	})
 }
 
 // linkedRigs returns the catalogs of the clusters "a" and "b", whose /m/ is linked. a is the source.
@@ -31,7 +33,9 @@ func linkedRigs(t *testing.T, twoWay bool) (a, b *rig) {
 		boot.GetBootstrap().ClusterId = own
 		r.mustDo(boot)
 		r.mustDo(createVolume(model.TierCritical, "n-1"))
-		r.mustDo(createLink(&messages.LinkScope{Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, TwoWay: twoWay, Founder: "a"}, peer))
+		r.mustDo(createLink(&messages.LinkScope{
+			Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, TwoWay: twoWay, Founder: "a",
+		}, peer))
 		return r
 	}
 	return site("a", "b"), site("b", "a")
@@ -51,12 +55,16 @@ func (r *rig) queued(queue messages.LinkQueue, now int64) *messages.LinkPage {
 }
 
 func offer(entries ...*messages.LinkEntry) *messages.Command {
-	return changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: entries}}})
+	return changeLink(&messages.ChangeLink{
+		Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: entries}},
+	})
 }
 
 // incoming returns the write that brings the file of an entry, in pieces of 10 bytes.
 func (r *rig) incoming(in *messages.LinkEntry) *messages.Command {
-	return putFile(&messages.PutFile{File: link.Attributes("default", in), Extents: r.extents(1, bodies(int(in.Row.SizeBytes/10))...)})
+	return putFile(&messages.PutFile{
+		File: link.Attributes("default", in), Extents: r.extents(1, bodies(int(in.Row.SizeBytes/10))...),
+	})
 }
 
 // deliver does what the driver does with a page, and returns the paths whose content it had to send.
@@ -97,7 +105,8 @@ func TestLink_ATargetRefusesEveryChangeOfItsClients(t *testing.T) {
 	ship(a, b)
 	part := b.part("p", 1)
 	for _, cmd := range []*messages.Command{
-		b.put("/m/new", 10), deleteFile("/m/f", nil), moveFile("/m/f", "/out", false), moveFile("/parts/p", "/m/in", false),
+		b.put("/m/new", 10), deleteFile("/m/f", nil), moveFile("/m/f", "/out", false),
+		moveFile("/parts/p", "/m/in", false),
 		compose(file("/m/whole", 10), part), changeVersion(messages.ChangeVersion_DELETE, "/m/f", 0),
 		rollBack(&messages.ChangeVersion_Step{Path: "/m/f"}),
 	} {
@@ -159,7 +168,9 @@ func TestLink_OnlyAChangeThatWasNotKnownIsKeptAsAConflict(t *testing.T) {
 	b.limit(2000)
 	ship(a, b)
 	assert.Equal(t, []string{"/m/known=20", "/m/raced=800"}, a.filesAndConflicts())
-	assert.Equal(t, []string{"/lost+found/conflicts/dr/m/raced=700", "/m/known=20", "/m/raced=800"}, b.filesAndConflicts())
+	assert.Equal(t, []string{
+		"/lost+found/conflicts/dr/m/raced=700", "/m/known=20", "/m/raced=800",
+	}, b.filesAndConflicts())
 }
 
 func TestLink_RefusesWhatIsNotItsOwn(t *testing.T) {
@@ -167,11 +178,13 @@ func TestLink_RefusesWhatIsNotItsOwn(t *testing.T) {
 	stamp := &messages.LinkStamp{Link: 7, TimeUs: 1}
 	for _, entries := range [][]*messages.LinkEntry{
 		{{Path: "/other", Stamp: stamp}}, {{Path: "/m/../x", Stamp: stamp}}, {{Path: "/m/f"}}, {nil},
-		{{Path: "/m/f", Stamp: &messages.LinkStamp{Link: 8, TimeUs: 1}}}, {{Path: "/m/f", Stamp: stamp}, {Path: "/m/f", Stamp: stamp}},
+		{{Path: "/m/f", Stamp: &messages.LinkStamp{Link: 8, TimeUs: 1}}},
+		{{Path: "/m/f", Stamp: stamp}, {Path: "/m/f", Stamp: stamp}},
 	} {
 		b.refuses(model.CodeInvalidArgument, offer(entries...))
 	}
-	b.refuses(model.CodeNotFound, b.incoming(&messages.LinkEntry{Path: "/other", Stamp: stamp, Row: &messages.FileRow{Tier: 1}}))
+	b.refuses(model.CodeNotFound,
+		b.incoming(&messages.LinkEntry{Path: "/other", Stamp: stamp, Row: &messages.FileRow{Tier: 1}}))
 	scope := &messages.LinkScope{Name: "all", Id: 9, Tenant: "default", Prefixes: []string{"/"}, Founder: "b"}
 	assert.Contains(t, a.refuses(model.CodeConflict, createLink(scope, "b")).Message, "one link only")
 	scope.Name = "dr"
@@ -270,7 +283,9 @@ func TestLink_ATargetWithANewMasterClaimsNothingNewUntilAWalkHasEnded(t *testing
 			walk = link.NextWalk(walk, source.Link.Terms, source.Site, b.fresh(now).Site)
 			walk.EndedUnixMs = now
 		}
-		b.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Report{Report: &messages.LinkReport{Peer: source.Site, Walk: walk}}}))
+		b.mustDo(changeLink(&messages.ChangeLink{
+			Kind: &messages.ChangeLink_Report{Report: &messages.LinkReport{Peer: source.Site, Walk: walk}},
+		}))
 		return link.Status(b.fresh(now).Link, b.fresh(now).Site).CompleteUntilUnixMs
 	}
 	assert.EqualValues(t, 1000, completeAt(1000, true))
@@ -299,7 +314,8 @@ func TestLink_TheDeletionsOfARollbackWaitForItsFiles(t *testing.T) {
 	old := a.mustDo(a.put("/m/z", 10)).Version
 	a.mustDo(moveFile("/m/z", "/m/a", false))
 	ship(a, b)
-	a.mustDo(rollBack(&messages.ChangeVersion_Step{Path: "/m/a"}, &messages.ChangeVersion_Step{Path: "/m/z", VersionId: old}))
+	a.mustDo(rollBack(&messages.ChangeVersion_Step{Path: "/m/a"},
+		&messages.ChangeVersion_Step{Path: "/m/z", VersionId: old}))
 	assert.Empty(t, a.deletions().Entries)
 }
 

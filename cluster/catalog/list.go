@@ -15,7 +15,9 @@ import (
 // (1 to model.MaxListLimit; other values mean the maximum). next is the last one, to pass as `after`, or "" at the end.
 //
 // The cost depends on what the page returns: one seek skips a whole group, however many files it has.
-func (c *Catalog) List(tenant, prefix, delimiter, after string, limit int) (files []*messages.ListedFile, prefixes []string, next string) {
+func (c *Catalog) List(
+	tenant, prefix, delimiter, after string, limit int,
+) (files []*messages.ListedFile, prefixes []string, next string) {
 	if limit <= 0 || limit > model.MaxListLimit {
 		limit = model.MaxListLimit
 	}

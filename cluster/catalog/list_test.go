@@ -140,7 +140,8 @@ func TestList_AgreesWithItsDefinition(t *testing.T) {
 				require.Less(t, pages, 100)
 				want, wantNext := bruteList(paths, prefix, delimiter, after, limit)
 				files, prefixes, next := c.List("default", prefix, delimiter, after, limit)
-				require.Equal(t, want, page(files, prefixes), "prefix %q delimiter %q after %q limit %d of %q", prefix, delimiter, after, limit, paths)
+				require.Equal(t, want, page(files, prefixes),
+					"prefix %q delimiter %q after %q limit %d of %q", prefix, delimiter, after, limit, paths)
 				require.Equal(t, wantNext, next)
 				if after = next; next == "" {
 					break

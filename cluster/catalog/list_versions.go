@@ -52,19 +52,24 @@ func (c *Catalog) moment(m *messages.List) (uint64, error) {
 	}
 	if c.ruleFor(tenant, prefix) == nil {
 		return 0, model.Errorf(model.CodeConflict, "list",
-			"%s keeps no old versions, so it cannot be read as of one moment; switch them on with: tiercel versioning enable DIR", prefix)
+			"%s keeps no old versions, so it cannot be read as of one moment; switch them on with: "+
+				"tiercel versioning enable DIR", prefix)
 	}
 	stamp := stampAt(c.tenants[tenant].row.VersionClock, m.AtUnixUs)
 	complete := expiredBefore(c.expiredOf(tenant), paths, stamp)
 	for _, rule := range c.Rules(tenant, paths) {
 		if complete = max(complete, rule.CompleteStamp); !enabled(rule) {
 			return 0, model.Errorf(model.CodeConflict, "list",
-				"versioning of %s is suspended, so it cannot be read as of one moment; read single versions instead", rule.Prefix)
+				"versioning of %s is suspended, so it cannot be read as of one moment; read single versions instead",
+				rule.Prefix)
 		}
 	}
 	if stamp < complete {
-		return 0, model.Errorf(model.CodeConflict, "list", "%s has all versions only since %s: some of the moment asked for were not kept, have expired or were deleted; "+
-			"ask for a later moment, or for single versions", prefix, messages.StampTime(complete).Format(time.RFC3339Nano))
+		return 0, model.Errorf(model.CodeConflict, "list",
+			"%s has all versions only since %s: some of the moment asked for were not kept, have expired or were "+
+				"deleted; "+
+				"ask for a later moment, or for single versions", prefix,
+			messages.StampTime(complete).Format(time.RFC3339Nano))
 	}
 	return stamp, nil
 }

@@ -158,7 +158,8 @@ func (c *Catalog) deriveUpload(u *upload) {
 // checkVersion halts the catalog if the log is for a newer version than this program knows.
 func (c *Catalog) checkVersion(version uint32) {
 	if version > c.knows {
-		c.halt(model.CodeInternal, "the cluster is at version %d and this node knows up to %d; upgrade this node", version, c.knows)
+		c.halt(model.CodeInternal,
+			"the cluster is at version %d and this node knows up to %d; upgrade this node", version, c.knows)
 	}
 }
 

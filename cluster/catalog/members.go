@@ -34,7 +34,9 @@ func (c *Catalog) changeMembers(change *messages.ChangeMembers) *messages.Comman
 	cluster := c.nextCluster()
 	first := cluster.NextReplicaGen
 	for _, node := range change.Add {
-		stay = append(stay, &messages.VolumeMember{Node: node, ReplicaGen: cluster.NextReplicaGen, Job: change.Job, Cause: change.Cause})
+		stay = append(stay, &messages.VolumeMember{
+			Node: node, ReplicaGen: cluster.NextReplicaGen, Job: change.Job, Cause: change.Cause,
+		})
 		cluster.NextReplicaGen++
 	}
 	if len(change.Add) > 0 {
@@ -98,7 +100,9 @@ func sameMembers(members []*messages.VolumeMember, refs []*messages.MemberRef) b
 	return true
 }
 
-func splitMembers(members []*messages.VolumeMember, remove []*messages.MemberRef) (stay, removed []*messages.VolumeMember) {
+func splitMembers(
+	members []*messages.VolumeMember, remove []*messages.MemberRef,
+) (stay, removed []*messages.VolumeMember) {
 	for _, m := range members {
 		if slices.ContainsFunc(remove, func(ref *messages.MemberRef) bool { return isMember(m, ref) }) {
 			removed = append(removed, m)
@@ -112,7 +116,8 @@ func splitMembers(members []*messages.VolumeMember, remove []*messages.MemberRef
 // presentVerified returns the verified copies on workers that are not away.
 func (c *Catalog) presentVerified(members []*messages.VolumeMember) (out []*messages.VolumeMember) {
 	for _, m := range members {
-		if s := c.workers[m.Node].GetState(); m.Verified && (s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED) {
+		if s := c.workers[m.Node].GetState(); m.Verified &&
+			(s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED) {
 			out = append(out, m)
 		}
 	}
@@ -138,7 +143,8 @@ func (c *Catalog) enoughCopies(row *messages.VolumeRow, stay, removed []*message
 func (c *Catalog) ableToHold(without []*messages.VolumeMember) (n int) {
 	for node, w := range c.workers { // a sum: the order does not matter
 		able := w.State == messages.WorkerState_HEALTHY || w.State == messages.WorkerState_DEGRADED
-		if able && !w.Draining && !slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Node == node }) {
+		if able && !w.Draining &&
+			!slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Node == node }) {
 			n++
 		}
 	}

@@ -339,7 +339,8 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 			require.Equal(t, wire, encode(t, cmd), "apply does not change its command")
 			for _, name := range r.c.Limited() {
 				row, _ := r.c.Tenant(name)
-				require.LessOrEqual(t, row.UsedBytes, max(row.LimitBytes, row.UsedWhenLimitedBytes), "%s, after %v", name, cmd)
+				require.LessOrEqual(t, row.UsedBytes, max(row.LimitBytes, row.UsedWhenLimitedBytes),
+					"%s, after %v", name, cmd)
 			}
 
 			if batch == 0 {
@@ -365,10 +366,12 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 		" *messages.Command_PutFile", " *messages.Command_CommitUpload", " *messages.Command_MoveFile",
 		" *messages.Command_DeleteFile", " *messages.Command_StageExtents", " *messages.Command_AbortUpload",
 		" *messages.Command_RetireVolume", " *messages.Command_MoveExtents", " *messages.Command_DropVolume",
-		"conflict *messages.Command_MoveExtents", "conflict *messages.Command_DropVolume", "conflict *messages.Command_RetireVolume",
+		"conflict *messages.Command_MoveExtents", "conflict *messages.Command_DropVolume",
+		"conflict *messages.Command_RetireVolume",
 		" *messages.Command_SealVolume", " *messages.Command_ReopenVolume", " *messages.Command_CheckStateHash",
 		"quota_exceeded *messages.Command_PutFile", " *messages.Command_SetQuota", " *messages.Command_RemoveQuota",
-		"invalid_argument *messages.Command_SetQuota", "invalid_argument *messages.Command_RemoveQuota", "volume_sealed *messages.Command_PutFile",
+		"invalid_argument *messages.Command_SetQuota", "invalid_argument *messages.Command_RemoveQuota",
+		"volume_sealed *messages.Command_PutFile",
 		"precondition_failed *messages.Command_PutFile", "conflict *messages.Command_PutFile",
 		"outcome_unknown *messages.Command_PutFile", "conflict *messages.Command_MoveFile",
 		" *messages.Command_SetVersioning", "conflict *messages.Command_SetVersioning", "a row expired",

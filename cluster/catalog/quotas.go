@@ -83,7 +83,9 @@ func (c *Catalog) StagedByLimited() []*messages.StagedUpload {
 	var staged []*messages.StagedUpload
 	for id, u := range c.uploads {
 		if c.limited[u.row.Tenant] {
-			staged = append(staged, &messages.StagedUpload{Id: id, Tenant: u.row.Tenant, Bytes: quota.Charge(c.cluster, u.tier, u.row.SizeBytes)})
+			staged = append(staged, &messages.StagedUpload{
+				Id: id, Tenant: u.row.Tenant, Bytes: quota.Charge(c.cluster, u.tier, u.row.SizeBytes),
+			})
 		}
 	}
 	slices.SortFunc(staged, func(a, b *messages.StagedUpload) int { return int(a.Id) - int(b.Id) })

@@ -71,9 +71,10 @@ func TestQuota_ATenantOfWhichNothingIsLeftHasNoRow(t *testing.T) {
 // countCopies makes a file count its size times the copies its tier wants: 3, 2 and 1.
 func (r *rig) countCopies(on bool) {
 	r.t.Helper()
-	r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: &messages.Settings{
-		WeightFree: 1, ReadOnlyUsedShare: 1, QuotaCountsCopies: on,
-	}}}})
+	r.mustDo(
+		&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{
+			Settings: &messages.Settings{WeightFree: 1, ReadOnlyUsedShare: 1, QuotaCountsCopies: on},
+		}}})
 }
 
 // putIn makes a PutFile of a tier, which is that of the volume of the same number.
@@ -184,7 +185,9 @@ func TestTenants_AreListedByNameAPageAtATime(t *testing.T) {
 }
 
 // survey adds everything up, with something happening before each step.
-func survey(t *testing.T, c *catalog.Catalog, rows int, before func()) (files uint64, differences []*messages.UsageDifference) {
+func survey(
+	t *testing.T, c *catalog.Catalog, rows int, before func(),
+) (files uint64, differences []*messages.UsageDifference) {
 	c.BeginSurvey()
 	for {
 		before()
@@ -237,8 +240,11 @@ func TestSurvey_FindsWhatIsCountedWrongly(t *testing.T) {
 	files, differences := survey(t, r.c, 100, func() {})
 	assert.EqualValues(t, 2, files)
 	require.Len(t, differences, 2)
-	assert.True(t, proto.Equal(&messages.UsageDifference{Tenant: "default", CountedBytes: 11, CountedFiles: 1, FoundBytes: 10, FoundFiles: 1}, differences[0]), "%v", differences)
-	assert.True(t, proto.Equal(&messages.UsageDifference{Tenant: "other", FoundBytes: 3, FoundFiles: 1}, differences[1]), "%v", differences)
+	assert.True(t, proto.Equal(&messages.UsageDifference{
+		Tenant: "default", CountedBytes: 11, CountedFiles: 1, FoundBytes: 10, FoundFiles: 1,
+	}, differences[0]), "%v", differences)
+	assert.True(t, proto.Equal(&messages.UsageDifference{Tenant: "other", FoundBytes: 3, FoundFiles: 1},
+		differences[1]), "%v", differences)
 
 	_, ok := r.c.Survey(1)
 	assert.False(t, ok, "none is under way: it must be begun")

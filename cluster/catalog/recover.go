@@ -50,7 +50,9 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	}
 	row := c.nextCluster()
 	row.Generation, row.Fork = rec.Generation, rec.Fork
-	row.SetAside = append(row.SetAside, &messages.VolumeRange{From: row.NextVolume, Below: row.NextVolume + RecoveryGap})
+	row.SetAside = append(row.SetAside, &messages.VolumeRange{
+		From: row.NextVolume, Below: row.NextVolume + RecoveryGap,
+	})
 	row.NextVolume += RecoveryGap
 	row.NextReplicaGen += RecoveryGap
 	row.AdoptBelow = row.NextReplicaGen
@@ -69,7 +71,9 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	}
 	// The founder replaces an earlier worker, so the licence is not checked.
 	if rec.Founder != "" && c.workers[rec.Founder] == nil {
-		c.setWorker(rec.Founder, &messages.WorkerRow{State: messages.WorkerState_HEALTHY, RegisteredAt: e.index, ChangedAt: e.index})
+		c.setWorker(rec.Founder, &messages.WorkerRow{
+			State: messages.WorkerState_HEALTHY, RegisteredAt: e.index, ChangedAt: e.index,
+		})
 	}
 	return &messages.CommandResult{Version: e.index}
 }
@@ -88,9 +92,10 @@ func (c *Catalog) unverify(v *volume) {
 
 // MayBeData reports whether a volume without a row may have content that is newer than the recovered state.
 func MayBeData(cluster *messages.ClusterRow, volume uint64) bool {
-	return volume >= cluster.GetNextVolume() || slices.ContainsFunc(cluster.GetSetAside(), func(r *messages.VolumeRange) bool {
-		return r.From <= volume && volume < r.Below
-	})
+	return volume >= cluster.GetNextVolume() ||
+		slices.ContainsFunc(cluster.GetSetAside(), func(r *messages.VolumeRange) bool {
+			return r.From <= volume && volume < r.Below
+		})
 }
 
 // adoptCopy makes a copy a member of its volume that was made before a recovery, or in a part of the log that is lost.
@@ -104,9 +109,11 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	switch w := c.workers[adopt.Node]; {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
-	case adopt.ReplicaGen == 0 || adopt.ReplicaGen >= c.cluster.AdoptBelow && (!c.since(2) || Gave(c.cluster, adopt.ReplicaGen)),
+	case adopt.ReplicaGen == 0 ||
+		adopt.ReplicaGen >= c.cluster.AdoptBelow && (!c.since(2) || Gave(c.cluster, adopt.ReplicaGen)),
 		adopt.ReplicaGen > c.cluster.NextReplicaGen+RecoveryGap:
-		return refuse("copy_too_new", "node", adopt.Node, "volume", decimal(row.Id), "replica_gen", decimal(adopt.ReplicaGen))
+		return refuse("copy_too_new", "node", adopt.Node, "volume", decimal(row.Id),
+			"replica_gen", decimal(adopt.ReplicaGen))
 	case w == nil:
 		return refuse("no_worker", "node", adopt.Node)
 	case w.State == messages.WorkerState_LEFT:
@@ -114,9 +121,11 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	}
 	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == adopt.Node })
 	switch {
-	case i >= 0 && row.Members[i].ReplicaGen == adopt.ReplicaGen && (adopt.CopyGeneration <= row.Generation || len(row.Members) > 1):
+	case i >= 0 && row.Members[i].ReplicaGen == adopt.ReplicaGen &&
+		(adopt.CopyGeneration <= row.Generation || len(row.Members) > 1):
 		return volumeResult(row)
-	case i >= 0 && row.Members[i].ReplicaGen >= c.cluster.AdoptBelow && (!c.since(2) || !row.Members[i].Damaged || adopt.ReplicaGen < c.cluster.AdoptBelow):
+	case i >= 0 && row.Members[i].ReplicaGen >= c.cluster.AdoptBelow &&
+		(!c.since(2) || !row.Members[i].Damaged || adopt.ReplicaGen < c.cluster.AdoptBelow):
 		return refuse("members_changed", "volume", decimal(row.Id)) // the row is newer than this copy
 	case i >= 0:
 		row.Members[i] = &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen}
@@ -145,7 +154,8 @@ func (c *Catalog) adoptVolume(e entry, adopt *messages.AdoptVolume) *messages.Co
 	}
 	field := ""
 	switch {
-	case adopt.GetVolume() >= c.cluster.NextVolume || !MayBeData(c.cluster, adopt.Volume) || len(c.order) > 0 && adopt.Volume < c.order[len(c.order)-1]:
+	case adopt.GetVolume() >= c.cluster.NextVolume || !MayBeData(c.cluster, adopt.Volume) ||
+		len(c.order) > 0 && adopt.Volume < c.order[len(c.order)-1]:
 		field = "volume"
 	case !validTier(adopt.Tier):
 		field = "tier"
@@ -163,7 +173,8 @@ func (c *Catalog) adoptVolume(e entry, adopt *messages.AdoptVolume) *messages.Co
 	}
 	row := &messages.VolumeRow{
 		Id: adopt.Volume, Tier: adopt.Tier, State: messages.VolumeState_SEALED, Generation: adopt.Generation,
-		GenerationStart: adopt.GenerationStart, SealedEnd: adopt.End, Decision: adopt.Cause, CreatedAt: e.index, SealedUnixMs: e.cmd.ProposedUnixMs,
+		GenerationStart: adopt.GenerationStart, SealedEnd: adopt.End, Decision: adopt.Cause, CreatedAt: e.index,
+		SealedUnixMs: e.cmd.ProposedUnixMs,
 	}
 	for _, ref := range adopt.Copies {
 		row.Members = append(row.Members, &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen})
@@ -184,7 +195,8 @@ func (c *Catalog) followVolume(v *volume, adopt *messages.AdoptVolume) *messages
 	case len(row.Members) != 1:
 		return refuse("many_members", "volume", decimal(row.Id), "members", decimal(uint64(len(row.Members))))
 	case adopt.Generation <= row.Generation || adopt.GenerationStart < row.CommittedEnd:
-		return refuse("stale_generation", "volume", decimal(row.Id), "generation", decimal(row.Generation), "state", stateName(row.State))
+		return refuse("stale_generation", "volume", decimal(row.Id), "generation", decimal(row.Generation),
+			"state", stateName(row.State))
 	}
 	row.Generation, row.GenerationStart = adopt.Generation, adopt.GenerationStart
 	c.changed(v)
@@ -195,7 +207,9 @@ func (c *Catalog) followVolume(v *volume, adopt *messages.AdoptVolume) *messages
 // recovery.
 func (c *Catalog) validCopies(refs []*messages.MemberRef) bool {
 	for i, ref := range refs {
-		twice := slices.ContainsFunc(refs[:i], func(other *messages.MemberRef) bool { return other.GetNode() == ref.GetNode() })
+		twice := slices.ContainsFunc(refs[:i], func(other *messages.MemberRef) bool {
+			return other.GetNode() == ref.GetNode()
+		})
 		if twice || !validName(ref.GetNode()) || ref.ReplicaGen == 0 || ref.ReplicaGen >= c.cluster.AdoptBelow {
 			return false
 		}
@@ -227,7 +241,10 @@ type OpenUpload struct {
 func (c *Catalog) Uploads() (out []OpenUpload) {
 	for _, id := range slices.Sorted(maps.Keys(c.uploads)) {
 		u := c.uploads[id]
-		out = append(out, OpenUpload{ID: id, Session: u.row.Session, Tenant: u.row.Tenant, Extents: u.row.Extents, Size: u.row.SizeBytes, Tier: u.tier})
+		out = append(out, OpenUpload{
+			ID: id, Session: u.row.Session, Tenant: u.row.Tenant, Extents: u.row.Extents,
+			Size: u.row.SizeBytes, Tier: u.tier,
+		})
 	}
 	return out
 }

@@ -12,11 +12,19 @@ import (
 )
 
 func recoverTo(generation uint64) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{Generation: generation, Fork: "f-1", Cause: "a test"}}}
+	return &messages.Command{
+		Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
+			Generation: generation, Fork: "f-1", Cause: "a test",
+		}},
+	}
 }
 
 func adoptCopy(volume uint64, node string, replicaGen uint64) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_AdoptCopy{AdoptCopy: &messages.AdoptCopy{Volume: volume, Generation: 1, Node: node, ReplicaGen: replicaGen}}}
+	return &messages.Command{
+		Kind: &messages.Command_AdoptCopy{AdoptCopy: &messages.AdoptCopy{
+			Volume: volume, Generation: 1, Node: node, ReplicaGen: replicaGen,
+		}},
+	}
 }
 
 func adoptVolume(m *messages.AdoptVolume) *messages.Command {
@@ -37,7 +45,8 @@ func TestRecovery_RaisesTheGenerationAndMovesEveryCounterOn(t *testing.T) {
 	assert.False(t, catalog.MayBeData(after, before.NextVolume-1), "it was dropped before")
 	assert.True(t, catalog.MayBeData(after, after.NextVolume), "the catalog never made it")
 	assert.Equal(t, after.NextReplicaGen, after.AdoptBelow)
-	assert.Equal(t, []string{"w-1?", "w-2?", "w-3?"}, r.members(volume), "volumes and their members stay, and have to show what they hold")
+	assert.Equal(t, []string{"w-1?", "w-2?", "w-3?"}, r.members(volume),
+		"volumes and their members stay, and have to show what they hold")
 	// The log is a new one: w-1 comes with another Raft id, and w-2 with that of w-1.
 	r.mustDo(register("w-1", func(w *messages.WorkerRow) { w.RaftId = 1001 }))
 	r.mustDo(register("w-2", func(w *messages.WorkerRow) { w.RaftId = 1 }))
@@ -90,7 +99,10 @@ func TestRecovery_AdoptsACopyThatAMoveBroughtThereAfterTheRecoveredState(t *test
 
 func TestRecovery_AVolumeOfTheLifeBeforeIsEnteredAndFilesCanNameIt(t *testing.T) {
 	r, volume := sealedRig(t)
-	unknown := &messages.AdoptVolume{Volume: volume + 5, Tier: 1, Generation: 1, End: 4096, Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: 50}}}
+	unknown := &messages.AdoptVolume{
+		Volume: volume + 5, Tier: 1, Generation: 1, End: 4096,
+		Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: 50}},
+	}
 	r.refuses(model.CodeInvalidArgument, adoptVolume(unknown))
 	r.mustDo(recoverTo(2))
 	r.mustDo(adoptVolume(unknown))
@@ -104,14 +116,18 @@ func TestRecovery_AVolumeOfTheLifeBeforeIsEnteredAndFilesCanNameIt(t *testing.T)
 	r.mustDo(found)
 	assert.Empty(t, r.c.Verify())
 	for name, m := range map[string]*messages.AdoptVolume{
-		"below one that is there":     {Volume: volume + 4, Tier: 1, Generation: 1, Copies: unknown.Copies},
-		"a number of this life":       {Volume: r.c.Cluster().NextVolume, Tier: 1, Generation: 1, Copies: unknown.Copies},
-		"nobody has it":               {Volume: volume + 6, Tier: 1, Generation: 1},
-		"a copy made in this life":    {Volume: volume + 6, Tier: 1, Generation: 1, Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: r.c.Cluster().AdoptBelow}}},
-		"twice on one node":           {Volume: volume + 6, Tier: 1, Generation: 1, Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: 5}, {Node: "w-1", ReplicaGen: 6}}},
-		"of no tier":                  {Volume: volume + 6, Tier: 9, Generation: 1, Copies: unknown.Copies},
-		"of no generation":            {Volume: volume + 6, Tier: 1, Copies: unknown.Copies},
-		"longer than a volume can be": {Volume: volume + 6, Tier: 1, Generation: 1, End: 1 << 60, Copies: unknown.Copies},
+		"below one that is there": {Volume: volume + 4, Tier: 1, Generation: 1, Copies: unknown.Copies},
+		"a number of this life": {Volume: r.c.Cluster().NextVolume, Tier: 1, Generation: 1,
+			Copies: unknown.Copies},
+		"nobody has it": {Volume: volume + 6, Tier: 1, Generation: 1},
+		"a copy made in this life": {Volume: volume + 6, Tier: 1, Generation: 1,
+			Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: r.c.Cluster().AdoptBelow}}},
+		"twice on one node": {Volume: volume + 6, Tier: 1, Generation: 1,
+			Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: 5}, {Node: "w-1", ReplicaGen: 6}}},
+		"of no tier":       {Volume: volume + 6, Tier: 9, Generation: 1, Copies: unknown.Copies},
+		"of no generation": {Volume: volume + 6, Tier: 1, Copies: unknown.Copies},
+		"longer than a volume can be": {Volume: volume + 6, Tier: 1, Generation: 1, End: 1 << 60,
+			Copies: unknown.Copies},
 	} {
 		t.Run(name, func(t *testing.T) { r.refuses(model.CodeInvalidArgument, adoptVolume(m)) })
 	}
@@ -122,7 +138,9 @@ func TestRecovery_AReopenedVolumeFollowsTheGenerationOfItsFile(t *testing.T) {
 	open := r.mustDo(createVolume(model.TierRebuildable, "w-1")).Id
 	r.mustDo(recoverTo(2))
 	follow := func(volume, generation, start uint64) *messages.Command {
-		return adoptVolume(&messages.AdoptVolume{Volume: volume, Tier: 3, Generation: generation, GenerationStart: start, End: start})
+		return adoptVolume(&messages.AdoptVolume{
+			Volume: volume, Tier: 3, Generation: generation, GenerationStart: start, End: start,
+		})
 	}
 	r.refuses(model.CodeConflict, follow(sealed, 4, 400))
 	r.refuses(model.CodeConflict, follow(open, 1, 400))

@@ -210,7 +210,9 @@ func (r *rig) limit(bytes int64) {
 }
 
 func file(path string, size uint64) *messages.FileAttributes {
-	return &messages.FileAttributes{Tenant: "default", Path: path, Tier: 1, SizeBytes: size, Crc32C: 7, ModifiedUnixMs: 5}
+	return &messages.FileAttributes{
+		Tenant: "default", Path: path, Tier: 1, SizeBytes: size, Crc32C: 7, ModifiedUnixMs: 5,
+	}
 }
 
 func bootstrap() *messages.Command {
@@ -294,7 +296,9 @@ func masterStarted(node string, term uint64) *messages.Command {
 }
 
 func setQuota(tenant string, limit int64) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: tenant, LimitBytes: limit}}}
+	return &messages.Command{
+		Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: tenant, LimitBytes: limit}},
+	}
 }
 
 func removeQuota(tenant string) *messages.Command {

@@ -41,7 +41,8 @@ func TestSession_AnswersARefusalAgainThoughItWouldSucceedNow(t *testing.T) {
 	r.mustDo(deleteFile("/a", nil))
 	again := r.refuses(model.CodePreconditionFailed, conditional())
 	assert.True(t, proto.Equal(first, again), "same code, details and sentence: %v, %v", first, again)
-	assert.NotContains(t, r.ix.rows["s/"+hex16(r.session)], "which the condition excludes", "sentences are no part of the state")
+	assert.NotContains(t, r.ix.rows["s/"+hex16(r.session)], "which the condition excludes",
+		"sentences are no part of the state")
 }
 
 func TestSession_ForgetsAtLowWaterAndThenSaysThatItDoesNotKnow(t *testing.T) {

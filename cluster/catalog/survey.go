@@ -71,7 +71,8 @@ func (c *Catalog) SurveyResult() (tenants, files uint64, differences []*messages
 		}
 		if t.row.UsedBytes != found.GetUsedBytes() || t.row.Files != found.GetFiles() {
 			differences = append(differences, &messages.UsageDifference{
-				Tenant: name, CountedBytes: t.row.UsedBytes, CountedFiles: t.row.Files, FoundBytes: found.GetUsedBytes(), FoundFiles: found.GetFiles(),
+				Tenant: name, CountedBytes: t.row.UsedBytes, CountedFiles: t.row.Files,
+				FoundBytes: found.GetUsedBytes(), FoundFiles: found.GetFiles(),
 			})
 		}
 	}
@@ -80,9 +81,13 @@ func (c *Catalog) SurveyResult() (tenants, files uint64, differences []*messages
 			continue
 		}
 		tenants++
-		differences = append(differences, &messages.UsageDifference{Tenant: name, FoundBytes: found.UsedBytes, FoundFiles: found.Files})
+		differences = append(differences, &messages.UsageDifference{
+			Tenant: name, FoundBytes: found.UsedBytes, FoundFiles: found.Files,
+		})
 	}
-	slices.SortFunc(differences, func(a, b *messages.UsageDifference) int { return strings.Compare(a.Tenant, b.Tenant) })
+	slices.SortFunc(differences, func(a, b *messages.UsageDifference) int {
+		return strings.Compare(a.Tenant, b.Tenant)
+	})
 	return tenants, s.files, differences
 }
 

@@ -33,7 +33,8 @@ func (c *Catalog) stageExtents(e entry, stage *messages.StageExtents) *messages.
 	}
 	n := uint64(len(stage.Extents))
 	if stage.First != u.row.Extents {
-		if stage.First < u.row.Extents && n <= u.row.Extents-stage.First && c.holdsAt(u.id, stage.First, stage.Extents) {
+		if stage.First < u.row.Extents && n <= u.row.Extents-stage.First &&
+			c.holdsAt(u.id, stage.First, stage.Extents) {
 			return &messages.CommandResult{Id: u.id, Tier: u.tier}
 		}
 		return refuse("upload_position", "extents", decimal(u.row.Extents))
@@ -75,7 +76,9 @@ func (c *Catalog) uploadToStage(e entry, stage *messages.StageExtents) (*upload,
 	if s.uploads >= MaxUploadsPerSession {
 		return nil, refuse("uploads_full", "uploads", strconv.Itoa(s.uploads))
 	}
-	return &upload{id: e.index, row: &messages.UploadRow{Session: s.id, Tenant: stage.Tenant, Begun: e.cmd.Sequence}}, nil
+	return &upload{
+		id: e.index, row: &messages.UploadRow{Session: s.id, Tenant: stage.Tenant, Begun: e.cmd.Sequence},
+	}, nil
 }
 
 // uploadOf returns an upload if it belongs to the command's session and tenant.

@@ -132,7 +132,8 @@ func (a *audit) volumes() {
 			a.problem("volume %d is %s, and was retired at %d", id, stateName(v.row.State), v.row.RetiredAt)
 		}
 		if v.row.State != messages.VolumeState_OPEN && v.row.SealedEnd < v.row.CommittedEnd && len(v.row.Lost) == 0 {
-			a.problem("volume %d is sealed at %d below its committed end %d, and no loss is logged", id, v.row.SealedEnd, v.row.CommittedEnd)
+			a.problem("volume %d is sealed at %d below its committed end %d, and no loss is logged", id,
+				v.row.SealedEnd, v.row.CommittedEnd)
 		}
 		if id >= a.c.cluster.GetNextVolume() {
 			a.problem("volume %d is at or above the counter %d", id, a.c.cluster.GetNextVolume())
@@ -143,7 +144,8 @@ func (a *audit) volumes() {
 func (a *audit) tenants() {
 	for name, t := range a.c.tenants {
 		want := sum(a.usage, name)
-		if t.row.UsedBytes != want.UsedBytes || t.row.Files != want.Files || t.row.IdempotencyKeys != want.IdempotencyKeys {
+		if t.row.UsedBytes != want.UsedBytes || t.row.Files != want.Files ||
+			t.row.IdempotencyKeys != want.IdempotencyKeys {
 			a.problem("tenant %q counts %d bytes, %d files, %d keys; the rows hold %d, %d, %d", name, t.row.UsedBytes,
 				t.row.Files, t.row.IdempotencyKeys, want.UsedBytes, want.Files, want.IdempotencyKeys)
 		}
@@ -217,7 +219,8 @@ func (a *audit) caches() {
 	}
 	if !proto.Equal(c.cluster, fresh.cluster) || c.applied != fresh.applied || c.garbage != fresh.garbage ||
 		c.lostAt != fresh.lostAt || c.byTier != fresh.byTier || !slices.Equal(c.order, fresh.order) {
-		a.problem("the cluster row, applied index, garbage count, loss index, use by tier or volume order differ from the rows")
+		a.problem("the cluster row, applied index, garbage count, loss index, use by tier or volume order differ " +
+			"from the rows")
 	}
 	compareCached(a, c.volumes, fresh.volumes)
 	compareCached(a, c.tenants, fresh.tenants)
@@ -249,7 +252,8 @@ func (a *audit) caches() {
 		a.problem("the jobs differ from their rows")
 	}
 	have, _ := c.Workers()
-	if nodes, _ := fresh.Workers(); !slices.Equal(have, nodes) || !maps.Equal(c.raftIDs, fresh.raftIDs) || !maps.Equal(c.labels, fresh.labels) {
+	if nodes, _ := fresh.Workers(); !slices.Equal(have, nodes) || !maps.Equal(c.raftIDs, fresh.raftIDs) ||
+		!maps.Equal(c.labels, fresh.labels) {
 		a.problem("the indexes of workers differ from their rows")
 	}
 }
@@ -261,7 +265,8 @@ func compareCached[K comparable, R cachedRow](a *audit, have, fresh map[K]R) {
 	}
 	for id, r := range have {
 		other, ok := fresh[id]
-		if value, found := a.c.ix.Get(r.key()); !ok || !found || value != r.encoded(a.c) || value != other.encoded(a.c) {
+		if value, found := a.c.ix.Get(r.key()); !ok || !found || value != r.encoded(a.c) ||
+			value != other.encoded(a.c) {
 			a.problem("the struct cached for row %q differs from it", r.key())
 		}
 	}

@@ -56,40 +56,65 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 		damage func(t *testing.T, r *rig)
 		says   string
 	}{
-		"live bytes":                  {volume(func(v *messages.VolumeRow) { v.LiveBytes++ }), "live bytes"},
-		"committed end":               {volume(func(v *messages.VolumeRow) { v.CommittedEnd = 60 }), "committed up to 60"},
-		"generation":                  {volume(func(v *messages.VolumeRow) { v.Generation = 0 }), "generation 1 of volume 1"},
-		"sealed too short":            {volume(func(v *messages.VolumeRow) { v.State = 2; v.SealedEnd = 60 }), "no loss is logged"},
-		"beyond the sealed end":       {volume(func(v *messages.VolumeRow) { v.State = 2; v.SealedEnd = 60 }), "beyond the sealed end 60"},
-		"no member":                   {volume(func(v *messages.VolumeRow) { v.Members = nil }), "no member"},
-		"retired, but not by the log": {volume(func(v *messages.VolumeRow) { v.State = 3; v.SealedEnd = v.CommittedEnd }), "retired at 0"},
-		"volume gone":                 {func(_ *testing.T, r *rig) { r.ix.Delete(volume1) }, "names volume 1, which is not there"},
-		"file size":                   {fileRow(fileA, func(f *messages.FileRow) { f.SizeBytes++ }), "extents hold"},
-		"file version":                {fileRow(fileA, func(f *messages.FileRow) { f.Version = 1 << 40 }), "is applied"},
-		"file tier":                   {fileRow(fileA, func(f *messages.FileRow) { f.Tier = 2 }), "of tier 2 is in volume 1"},
-		"file gone":                   {func(_ *testing.T, r *rig) { r.ix.Delete(fileA) }, "the rows hold"},
-		"file unreadable":             {func(_ *testing.T, r *rig) { r.ix.Set(fileA, "\xff") }, "cannot be read"},
-		"file not canonical":          {func(_ *testing.T, r *rig) { r.ix.Set(fileA, r.ix.rows[fileA]+"\x08\x06") }, "canonical"},
-		"bad path":                    {func(_ *testing.T, r *rig) { r.ix.Set("f/default\x00a", r.ix.rows[fileA]) }, "not that of a file"},
-		"manifest shorter":            {fileRow(big, func(f *messages.FileRow) { f.ManifestExtents-- }), "manifest 8"},
-		"manifest smaller":            {fileRow(big, func(f *messages.FileRow) { f.SizeBytes-- }), "manifest 8"},
-		"manifest named twice":        {func(_ *testing.T, r *rig) { r.ix.Set("f/default\x00/twice", r.ix.rows[big]) }, "named by 2 rows"},
-		"manifest named by none":      {func(_ *testing.T, r *rig) { r.ix.Delete(big) }, "named by 0 rows"},
-		"manifest chunk gone":         {func(_ *testing.T, r *rig) { r.ix.Delete(manifest) }, "manifest 8"},
-		"manifest key":                {func(_ *testing.T, r *rig) { r.ix.Set("m/x", "") }, "not that of a manifest"},
-		"garbage position":            {func(_ *testing.T, r *rig) { r.ix.Set("g/000000000000000a", "00000000") }, "garbage manifest 10"},
-		"garbage forgotten":           {func(_ *testing.T, r *rig) { r.ix.Delete("g/000000000000000a") }, "named by 0 rows"},
+		"live bytes": {volume(func(v *messages.VolumeRow) { v.LiveBytes++ }), "live bytes"},
+		"committed end": {volume(func(v *messages.VolumeRow) { v.CommittedEnd = 60 }),
+			"committed up to 60"},
+		"generation": {volume(func(v *messages.VolumeRow) { v.Generation = 0 }),
+			"generation 1 of volume 1"},
+		"sealed too short": {volume(func(v *messages.VolumeRow) { v.State = 2; v.SealedEnd = 60 }),
+			"no loss is logged"},
+		"beyond the sealed end": {volume(func(v *messages.VolumeRow) { v.State = 2; v.SealedEnd = 60 }),
+			"beyond the sealed end 60"},
+		"no member": {volume(func(v *messages.VolumeRow) { v.Members = nil }), "no member"},
+		"retired, but not by the log": {volume(func(v *messages.VolumeRow) {
+			v.State = 3
+			v.SealedEnd = v.CommittedEnd
+		}), "retired at 0"},
+		"volume gone": {func(_ *testing.T, r *rig) { r.ix.Delete(volume1) },
+			"names volume 1, which is not there"},
+		"file size": {fileRow(fileA, func(f *messages.FileRow) { f.SizeBytes++ }), "extents hold"},
+		"file version": {fileRow(fileA, func(f *messages.FileRow) { f.Version = 1 << 40 }),
+			"is applied"},
+		"file tier": {fileRow(fileA, func(f *messages.FileRow) { f.Tier = 2 }),
+			"of tier 2 is in volume 1"},
+		"file gone":       {func(_ *testing.T, r *rig) { r.ix.Delete(fileA) }, "the rows hold"},
+		"file unreadable": {func(_ *testing.T, r *rig) { r.ix.Set(fileA, "\xff") }, "cannot be read"},
+		"file not canonical": {func(_ *testing.T, r *rig) {
+			r.ix.Set(fileA, r.ix.rows[fileA]+"\x08\x06")
+		}, "canonical"},
+		"bad path": {func(_ *testing.T, r *rig) {
+			r.ix.Set("f/default\x00a", r.ix.rows[fileA])
+		}, "not that of a file"},
+		"manifest shorter": {fileRow(big, func(f *messages.FileRow) { f.ManifestExtents-- }), "manifest 8"},
+		"manifest smaller": {fileRow(big, func(f *messages.FileRow) { f.SizeBytes-- }), "manifest 8"},
+		"manifest named twice": {func(_ *testing.T, r *rig) {
+			r.ix.Set("f/default\x00/twice", r.ix.rows[big])
+		}, "named by 2 rows"},
+		"manifest named by none": {func(_ *testing.T, r *rig) { r.ix.Delete(big) }, "named by 0 rows"},
+		"manifest chunk gone":    {func(_ *testing.T, r *rig) { r.ix.Delete(manifest) }, "manifest 8"},
+		"manifest key":           {func(_ *testing.T, r *rig) { r.ix.Set("m/x", "") }, "not that of a manifest"},
+		"garbage position": {func(_ *testing.T, r *rig) {
+			r.ix.Set("g/000000000000000a", "00000000")
+		}, "garbage manifest 10"},
+		"garbage forgotten": {func(_ *testing.T, r *rig) {
+			r.ix.Delete("g/000000000000000a")
+		}, "named by 0 rows"},
 		"usage": {func(t *testing.T, r *rig) {
 			edit(t, r.ix, "t/default", &messages.TenantRow{}, func(row *messages.TenantRow) { row.UsedBytes++ })
 		}, "the rows hold"},
 		"tenant gone": {func(_ *testing.T, r *rig) { r.ix.Delete("t/default") }, "no row"},
 		"upload size": {func(t *testing.T, r *rig) {
-			edit(t, r.ix, "u/0000000000000009", &messages.UploadRow{}, func(row *messages.UploadRow) { row.SizeBytes++ })
+			edit(t, r.ix, "u/0000000000000009", &messages.UploadRow{},
+				func(row *messages.UploadRow) { row.SizeBytes++ })
 		}, "manifest 9"},
-		"upload without session": {func(_ *testing.T, r *rig) { r.ix.Delete("s/" + hex16(r.session)) }, "belongs to session"},
-		"key gone":               {func(_ *testing.T, r *rig) { r.ix.Delete("i/default\x00k") }, "does not name it"},
-		"age gone":               {func(_ *testing.T, r *rig) { r.ix.Delete("j/default\x00" + hex16(7)) }, "has no age row"},
-		"worker":                 {func(_ *testing.T, r *rig) { r.ix.Delete("w/n-1") }, "workers differ"},
+		"upload without session": {func(_ *testing.T, r *rig) {
+			r.ix.Delete("s/" + hex16(r.session))
+		}, "belongs to session"},
+		"key gone": {func(_ *testing.T, r *rig) { r.ix.Delete("i/default\x00k") }, "does not name it"},
+		"age gone": {func(_ *testing.T, r *rig) {
+			r.ix.Delete("j/default\x00" + hex16(7))
+		}, "has no age row"},
+		"worker": {func(_ *testing.T, r *rig) { r.ix.Delete("w/n-1") }, "workers differ"},
 		"cluster": {func(t *testing.T, r *rig) {
 			edit(t, r.ix, "c", &messages.ClusterRow{}, func(row *messages.ClusterRow) { row.NextVolume = 2 })
 		}, "at or above the counter"},

@@ -15,7 +15,9 @@ import (
 )
 
 func raiseVersion(version uint32) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: version}}}
+	return &messages.Command{
+		Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: version}},
+	}
 }
 
 // Nodes of version 1 apply the same entries: until all are upgraded, the rules are theirs.
@@ -39,7 +41,8 @@ func TestVersion_ARuleChangesWhenTheVersionIsRaised(t *testing.T) {
 	assert.True(t, r.mustDo(raiseVersion(2)).Created)
 	assert.False(t, r.mustDo(raiseVersion(1)).Created, "there is no way back")
 	assert.EqualValues(t, 2, r.c.Cluster().ClusterVersion)
-	assert.Len(t, r.c.Cluster().TermStarts, 1, "that of the present master, so that the logs of two nodes can be compared from now on")
+	assert.Len(t, r.c.Cluster().TermStarts, 1,
+		"that of the present master, so that the logs of two nodes can be compared from now on")
 	r.mustDo(masterStarted("n-1", 4))
 	assert.Len(t, r.c.Cluster().TermStarts, 2)
 }
@@ -69,7 +72,8 @@ func TestRaiseVersion_WaitsForEachNodeThatHasNotLeft(t *testing.T) {
 	assert.Contains(t, refused.Message, "older")
 	r.mustDo(register("older", func(row *messages.WorkerRow) { row.Incarnation++ }))
 	r.mustDo(raiseVersion(2))
-	r.refuses(model.CodeConflict, register("older", func(row *messages.WorkerRow) { row.Incarnation, row.MaxClusterVersion = 3, 1 }))
+	r.refuses(model.CodeConflict,
+		register("older", func(row *messages.WorkerRow) { row.Incarnation, row.MaxClusterVersion = 3, 1 }))
 }
 
 func TestApply_AnOlderProgramStopsAtWhatItDoesNotKnow(t *testing.T) {
@@ -84,7 +88,8 @@ func TestApply_AnOlderProgramStopsAtWhatItDoesNotKnow(t *testing.T) {
 	newer := catalog.New(newMemIndex())
 	_, err = newer.Apply(1, first)
 	require.NoError(t, err)
-	_, err = newer.Apply(2, register("n-1", func(row *messages.WorkerRow) { row.MaxClusterVersion = upgrade.Newest + 1 }))
+	_, err = newer.Apply(2,
+		register("n-1", func(row *messages.WorkerRow) { row.MaxClusterVersion = upgrade.Newest + 1 }))
 	require.NoError(t, err)
 	_, err = newer.Apply(3, raiseVersion(upgrade.Newest+1))
 	require.ErrorContains(t, err, "upgrade this node")

@@ -49,7 +49,8 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 	switch {
 	case model.CheckTenant(tenant) != nil:
 		return refuse("bad_tenant")
-	case !strings.HasSuffix(prefix, "/") || model.CheckPrefix(prefix) != nil || strings.HasPrefix(prefix, model.RecordsDir):
+	case !strings.HasSuffix(prefix, "/") || model.CheckPrefix(prefix) != nil ||
+		strings.HasPrefix(prefix, model.RecordsDir):
 		return refuse("bad_prefix")
 	case set.State < 0 || set.State > messages.VersioningState_VERSIONING_SUSPENDED:
 		return refuse("bad_field", "field", "state")
@@ -62,7 +63,8 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 	}
 	before := c.ruleFor(tenant, prefix)
 	rule := &messages.VersioningRow{
-		Prefix: prefix, State: set.State, KeepSeconds: before.GetKeepSeconds(), CompleteStamp: c.completeStamp(e, tenant, before),
+		Prefix: prefix, State: set.State, KeepSeconds: before.GetKeepSeconds(),
+		CompleteStamp: c.completeStamp(e, tenant, before),
 	}
 	if set.SetKeep {
 		rule.KeepSeconds = set.KeepSeconds

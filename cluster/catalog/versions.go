@@ -84,7 +84,8 @@ func (c *Catalog) freedBy(tenant, path string, current *messages.FileRow) int64 
 
 // sameContent reports whether a write only moves the current file to another tier.
 func sameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
-	return (file.Conditions.GetSameContent() || link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs)) && current != nil &&
+	return (file.Conditions.GetSameContent() || link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs)) &&
+		current != nil &&
 		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
 }
 
@@ -111,7 +112,8 @@ func (c *Catalog) addVersion(e entry, tenant, path string, current, row *message
 // link stores a row as the current file or as an old version, as the row says.
 func (c *Catalog) link(tenant, path string, row *messages.FileRow) {
 	if row.Old() {
-		row.AgesFromMs = max(c.agesFrom(), c.before(tenant, path, row.VersionID()).GetAgesFromMs()) // older ones expire first
+		// older ones expire first
+		row.AgesFromMs = max(c.agesFrom(), c.before(tenant, path, row.VersionID()).GetAgesFromMs())
 		if !row.Versioned {
 			c.set(nullKey(tenant, path), hex(row.VersionID(), 16))
 		}
@@ -173,7 +175,9 @@ func (c *Catalog) copyOf(e entry, row *messages.FileRow, manifest uint64) *messa
 }
 
 // moveVersioned moves a file from or to a versioned path. A versioned source keeps the file as an old version.
-func (c *Catalog) moveVersioned(e entry, move *messages.MoveFile, source, target *messages.FileRow) *messages.CommandResult {
+func (c *Catalog) moveVersioned(
+	e entry, move *messages.MoveFile, source, target *messages.FileRow,
+) *messages.CommandResult {
 	tenant := move.Tenant
 	more := quota.Charged(source) - c.freedBy(tenant, move.From, source) - c.freedBy(tenant, move.To, target)
 	if refused := c.checkQuota(tenant, more); refused != nil {
@@ -229,7 +233,9 @@ func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.File
 		next.FirstVersion, next.Version, next.ReplacedStamp, next.AgesFromMs = next.VersionID(), e.index, 0, 0
 		c.link(tenant, path, next)
 	}
-	return &messages.CommandResult{Version: e.index, Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker}
+	return &messages.CommandResult{
+		Version: e.index, Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker,
+	}
 }
 
 // rollBack restores old versions as new ones, and deletes files. It does all steps or none, and returns the result of

@@ -48,7 +48,9 @@ func setMeta(path string, id uint64, name, value string) *messages.Command {
 
 func TestVersioning_RulesCanStillChangeAtTheirLimit(t *testing.T) {
 	r := newRig(t)
-	r.load(catalog.MaxRulesPerTenant, func(i int) *messages.Command { return versioning(fmt.Sprint("/", i, "/"), enabled) })
+	r.load(catalog.MaxRulesPerTenant, func(i int) *messages.Command {
+		return versioning(fmt.Sprint("/", i, "/"), enabled)
+	})
 	r.refuses(model.CodeConflict, versioning("/more/", enabled))
 	r.mustDo(versioning("/0/", suspended))
 }

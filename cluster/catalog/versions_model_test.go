@@ -55,7 +55,8 @@ func (m *versionModel) step() (keepsHistory bool) {
 		m.stacks[path] = slices.Delete(stack, at, at+1)
 		return false
 	case kind <= 3 && at > 0 && stack[at].size >= 0 && m.state == suspended && there && stack[0].null:
-		m.refuses(model.CodeConflict, changeVersion(messages.ChangeVersion_RESTORE, path, stack[at].id)) // it would be lost
+		// it would be lost
+		m.refuses(model.CodeConflict, changeVersion(messages.ChangeVersion_RESTORE, path, stack[at].id))
 	case kind <= 3 && at > 0 && stack[at].size >= 0:
 		do(changeVersion(messages.ChangeVersion_RESTORE, path, stack[at].id))
 		m.push(path, stack[at].size)

@@ -120,7 +120,8 @@ func TestVersions_AnotherTierOrOtherTagsMakeNoVersionButOtherAttributesDo(t *tes
 	r.mustDo(compose(f, part))
 	assert.Equal(t, []string{"/parts/a=700", "/parts/a=700"}, r.versions())
 	assert.Equal(t, map[string]string{"/tags": "a=b"}, r.c.Version("default", "/parts/a", id).Meta)
-	assert.Equal(t, id, r.c.Version("default", "/parts/a", part.Version).VersionID(), "the number that listings showed still finds it")
+	assert.Equal(t, id, r.c.Version("default", "/parts/a", part.Version).VersionID(),
+		"the number that listings showed still finds it")
 }
 
 func TestVersioning_RulesAreForDirectoriesAndStayWhileTheyHaveVersions(t *testing.T) {
@@ -167,9 +168,13 @@ func TestPage_ListsTheFileOfADirectoryInTheDirectorysPlace(t *testing.T) {
 	}
 	for _, of := range []messages.List_Of{messages.List_FILES, messages.List_VERSIONS} {
 		list := func(prefix, delimiter string) []string {
-			return r.listed(&messages.List{Of: of, Prefix: prefix, Delimiter: delimiter, DirectoryFile: ".dir", Limit: 1})
+			return r.listed(&messages.List{
+				Of: of, Prefix: prefix, Delimiter: delimiter, DirectoryFile: ".dir", Limit: 1,
+			})
 		}
-		assert.Equal(t, []string{"/b/d=0", "/b/d/=0", "/b/d/-x/=0", "/b/d/-x/!=0", "/b/d/.a=0", "/b/d/z=0", "/b/e/=0"}, list("/b/", ""))
+		assert.Equal(t, []string{
+			"/b/d=0", "/b/d/=0", "/b/d/-x/=0", "/b/d/-x/!=0", "/b/d/.a=0", "/b/d/z=0", "/b/e/=0",
+		}, list("/b/", ""))
 		assert.Equal(t, []string{"/b/d/=0", "/b/d/-x/", "/b/d/.a=0", "/b/d/z=0"}, list("/b/d/", "/"))
 		assert.Equal(t, []string{"/b/d/.a=0"}, list("/b/d/.", ""))
 		assert.Equal(t, []string{"/b/e/=0"}, list("/b/e", "."))
@@ -196,7 +201,8 @@ func TestMoment_IsRefusedOnlyWhereVersionsAreMissing(t *testing.T) {
 		require.NotNil(t, r.moment(fmt.Sprint("/m/busy/", i), then).Error, i)
 	}
 	assert.Equal(t, []string{"/m/quiet/a=2"}, r.at("/m/quiet/", then))
-	assert.Equal(t, []string{"/m/x=1"}, r.listed(&messages.List{Prefix: "/m/x", OnePath: true, Of: messages.List_MOMENT, AtUnixUs: then}))
+	assert.Equal(t, []string{"/m/x=1"},
+		r.listed(&messages.List{Prefix: "/m/x", OnePath: true, Of: messages.List_MOMENT, AtUnixUs: then}))
 }
 
 func rollBack(steps ...*messages.ChangeVersion_Step) *messages.Command {
@@ -210,7 +216,9 @@ func TestRollBack_ChangesAllFilesAtOneMomentOrNone(t *testing.T) {
 	r.mustDo(versioning("/m/", enabled))
 	var steps []*messages.ChangeVersion_Step
 	for _, path := range []string{"/m/a", "/m/b"} {
-		steps = append(steps, &messages.ChangeVersion_Step{Path: path, VersionId: r.mustDo(r.put(path, bodies(10)...)).Version})
+		steps = append(steps, &messages.ChangeVersion_Step{
+			Path: path, VersionId: r.mustDo(r.put(path, bodies(10)...)).Version,
+		})
 		r.mustDo(r.put(path, 0))
 	}
 	r.mustDo(r.put("/m/new", 0))

@@ -117,14 +117,16 @@ func (c *Catalog) sealVolume(e entry, seal *messages.SealVolume) *messages.Comma
 	case messages.VolumeState_OPEN:
 		v.row.State, v.row.SealedUnixMs = messages.VolumeState_SEALED, e.cmd.ProposedUnixMs
 		v.row.SealedEnd = max(v.row.CommittedEnd, seal.SurvivorEnd)
-		// If the copies are shorter than what was committed, they are damaged, and their digest is not that of the volume.
+		// If the copies are shorter than what was committed, they are damaged, and their digest is not that of the
+		// volume.
 		whole := seal.SurvivorEnd == v.row.SealedEnd && len(seal.Digest) > 0
 		if whole {
 			v.row.Digest = append([]byte(nil), seal.Digest...)
 		}
 		for _, m := range v.row.Members {
 			m.Verified = whole && slices.Contains(seal.Intact, m.Node)
-			if i := slices.IndexFunc(seal.Fenced, func(f *messages.FencedCopy) bool { return f.Node == m.Node }); i >= 0 {
+			if i := slices.IndexFunc(seal.Fenced,
+				func(f *messages.FencedCopy) bool { return f.Node == m.Node }); i >= 0 {
 				m.Fenced, m.FencedEnd = true, seal.Fenced[i].End
 			}
 		}

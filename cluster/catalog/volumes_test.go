@@ -150,7 +150,9 @@ func TestReopenVolume_LogsWhatIsMissingAndSeals(t *testing.T) {
 		r.mustDo(r.put(path, 10))
 	}
 	res := r.mustDo(reopen(1, 1, 60)) // in the middle of /b
-	assert.Equal(t, map[string]string{"state": "sealed", "sealed_end": "60", "lost_from": "60", "lost_to": "150"}, res.Details)
+	assert.Equal(t, map[string]string{
+		"state": "sealed", "sealed_end": "60", "lost_from": "60", "lost_to": "150",
+	}, res.Details)
 	assert.Equal(t, uint64(1), res.Generation)
 	row := r.volume(1)
 	assert.Equal(t, messages.VolumeState_SEALED, row.State)

@@ -61,9 +61,11 @@ func (c *Catalog) registerWorker(e entry, register *messages.RegisterWorker) *me
 	case old.GetIncarnation() > row.Incarnation:
 		return refuse("stale_incarnation", "incarnation", decimal(old.Incarnation))
 	case row.MaxClusterVersion != 0 && row.MaxClusterVersion < uint64(c.cluster.ClusterVersion):
-		return refuse("version_too_old", "has", decimal(row.MaxClusterVersion), "needs", decimal(uint64(c.cluster.ClusterVersion)))
+		return refuse("version_too_old", "has", decimal(row.MaxClusterVersion),
+			"needs", decimal(uint64(c.cluster.ClusterVersion)))
 	case old.GetRaftId() != 0 && row.RaftId != 0 && old.RaftId != row.RaftId && row.Incarnation == old.Incarnation:
-		// Only a later start may have another Raft id: the node has lost its log, and must not vote again under its old id.
+		// Only a later start may have another Raft id: the node has lost its log, and must not vote again under its old
+		// id.
 		return refuse("raft_id_changed", "node", node)
 	}
 	if other, taken := c.raftIDs[row.RaftId]; taken && other != node {
@@ -80,9 +82,11 @@ func (c *Catalog) registerWorker(e entry, register *messages.RegisterWorker) *me
 		// A registered worker is never refused: it stays in its old datacenter.
 		next.Dc, next.DcAsked = old.Dc, row.Dc
 	}
-	next.State, next.Transitions, next.RegisteredAt, next.ChangedAt, next.Draining = messages.WorkerState_HEALTHY, nil, e.index, e.index, false
+	next.State, next.Transitions, next.RegisteredAt, next.ChangedAt, next.Draining =
+		messages.WorkerState_HEALTHY, nil, e.index, e.index, false
 	if old != nil {
-		next.State, next.Transitions, next.RegisteredAt, next.Draining = old.State, old.Transitions, old.RegisteredAt, old.Draining
+		next.State, next.Transitions, next.RegisteredAt, next.Draining =
+			old.State, old.Transitions, old.RegisteredAt, old.Draining
 		if next.State == messages.WorkerState_WORKER_STATE_UNSPECIFIED {
 			next.State = messages.WorkerState_HEALTHY
 		}
@@ -162,8 +166,8 @@ func (c *Catalog) transit(e entry, node string, to messages.WorkerState, missed 
 	next.State = to
 	c.setWorker(node, next)
 	c.record(e, messages.EventRow_WORKER_CHANGED, &event{Worker: node, WorkerState: to, Cause: cause})
-	// Drop the uploads of its gateway, which hold space and reservations. Its sessions stay: if the node only stood still,
-	// they still answer its repeated commands.
+	// Drop the uploads of its gateway, which hold space and reservations. Its sessions stay: if the node only stood
+	// still, they still answer its repeated commands.
 	if to == messages.WorkerState_DECOMMISSIONED || to == messages.WorkerState_LEFT {
 		for _, id := range c.sessionsOf(node) {
 			for _, u := range c.uploadsOf(id) {
@@ -193,12 +197,14 @@ func (c *Catalog) removeWorker(e entry, remove *messages.RemoveWorker) *messages
 			alone++
 			live += row.LiveBytes
 		}
-		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 && len(row.Members) > 1 && row.Members[0].Node == node {
+		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 &&
+			len(row.Members) > 1 && row.Members[0].Node == node {
 			ahead++
 		}
 	}
 	if alone > 0 && !remove.Forced {
-		return refuse("sole_holder", "node", node, "volumes", decimal(uint64(alone)), "live_bytes", decimal(uint64(live)))
+		return refuse("sole_holder", "node", node, "volumes", decimal(uint64(alone)),
+			"live_bytes", decimal(uint64(live)))
 	}
 	if ahead > 0 && !remove.Forced {
 		return refuse("followers_behind", "node", node, "volumes", decimal(uint64(ahead)))
@@ -211,7 +217,8 @@ func (c *Catalog) removeWorker(e entry, remove *messages.RemoveWorker) *messages
 func (c *Catalog) leave(e entry, node, cause string) {
 	c.transit(e, node, messages.WorkerState_LEFT, 0, cause)
 	for _, id := range c.order {
-		if slices.ContainsFunc(c.volumes[id].row.Members, func(m *messages.VolumeMember) bool { return m.Node == node }) {
+		if slices.ContainsFunc(c.volumes[id].row.Members,
+			func(m *messages.VolumeMember) bool { return m.Node == node }) {
 			c.dropLeft(e, c.volumes[id])
 		}
 	}
@@ -337,7 +344,8 @@ func (c *Catalog) raiseGeneration(e entry, raise *messages.RaiseGeneration) *mes
 	nodes, rows := c.Workers()
 	for i, node := range nodes {
 		w := rows[i]
-		if node == raise.Node || w.RaftId == 0 || w.State == messages.WorkerState_LEFT || !slices.Contains(raise.Superseded, w.RaftId) {
+		if node == raise.Node || w.RaftId == 0 || w.State == messages.WorkerState_LEFT ||
+			!slices.Contains(raise.Superseded, w.RaftId) {
 			continue
 		}
 		c.leave(e, node, "left behind by the take-over of generation "+decimal(raise.Generation))

@@ -12,11 +12,15 @@ import (
 )
 
 func register(node string, change func(*messages.WorkerRow)) *messages.Command {
-	row := &messages.WorkerRow{Address: node + ":1", Incarnation: 1, RaftId: uint64(len(node)) * 1000, MaxClusterVersion: upgrade.Newest}
+	row := &messages.WorkerRow{
+		Address: node + ":1", Incarnation: 1, RaftId: uint64(len(node)) * 1000, MaxClusterVersion: upgrade.Newest,
+	}
 	if change != nil {
 		change(row)
 	}
-	return &messages.Command{Kind: &messages.Command_RegisterWorker{RegisterWorker: &messages.RegisterWorker{Node: node, Worker: row}}}
+	return &messages.Command{
+		Kind: &messages.Command_RegisterWorker{RegisterWorker: &messages.RegisterWorker{Node: node, Worker: row}},
+	}
 }
 
 func transition(node string, from, to messages.WorkerState, missed uint32) *messages.Command {
@@ -26,7 +30,9 @@ func transition(node string, from, to messages.WorkerState, missed uint32) *mess
 }
 
 func remove(node string, forced bool) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_RemoveWorker{RemoveWorker: &messages.RemoveWorker{Node: node, Forced: forced}}}
+	return &messages.Command{
+		Kind: &messages.Command_RemoveWorker{RemoveWorker: &messages.RemoveWorker{Node: node, Forced: forced}},
+	}
 }
 
 func verify(volume uint64, node string, replicaGen uint64, digest string) *messages.Command {
@@ -70,7 +76,8 @@ func TestRegisterWorker_ALaterStartMayComeWithAnotherRaftID(t *testing.T) {
 	assert.EqualValues(t, 21, r.worker("w-a").RaftId)
 	r.refuses(model.CodeConflict, register("w-c", func(w *messages.WorkerRow) { w.RaftId = 21 }))
 	r.refuses(model.CodeConflict, register("w-b", func(w *messages.WorkerRow) { w.Incarnation, w.RaftId = 2, 21 }))
-	r.refuses(model.CodeStaleEpoch, register("w-a", func(w *messages.WorkerRow) { w.RaftId = 11 })) // the original, from before the loss
+	// the original, from before the loss
+	r.refuses(model.CodeStaleEpoch, register("w-a", func(w *messages.WorkerRow) { w.RaftId = 11 }))
 	assert.Empty(t, r.c.Verify())
 }
 

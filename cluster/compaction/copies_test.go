@@ -29,6 +29,7 @@ func TestKeeping_WhatHasMoreCopiesThanNewVolumesGetStaysWhereItIs(t *testing.T) 
 	}
 	assert.Equal(t, []uint64{1, 2, 3, 4, 5, 6}, ids(compaction.Keeping(rows, nil)))
 	assert.Equal(t, []uint64{1, 2, 3, 4, 5, 6}, ids(compaction.Keeping(rows, map[model.Tier]bool{2: true})))
-	assert.Equal(t, []uint64{1, 3, 4, 5}, ids(compaction.Keeping(rows, map[model.Tier]bool{1: true})), "sealed or on their way out, with content and copies")
+	assert.Equal(t, []uint64{1, 3, 4, 5}, ids(compaction.Keeping(rows, map[model.Tier]bool{1: true})),
+		"sealed or on their way out, with content and copies")
 	assert.Len(t, rows, 6, "what was given is not changed")
 }

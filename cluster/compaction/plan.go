@@ -35,7 +35,9 @@ type Choice struct {
 // Plan returns the volumes to retire now, the cheapest first, and the reasons why other due volumes cannot be emptied.
 // A zero dead share means never, and so does a zero size for merging. short reports whether the disk of a worker is
 // short of space.
-func Plan(rows []*messages.VolumeRow, settings *messages.Settings, short func(node string) bool) (choices []Choice, blockers []string) {
+func Plan(
+	rows []*messages.VolumeRow, settings *messages.Settings, short func(node string) bool,
+) (choices []Choice, blockers []string) {
 	p := planner{deadShare: DefaultDeadShare, open: make(map[uint32]bool), short: short}
 	if settings != nil {
 		p.deadShare, p.mergeBelow = settings.CompactDeadShare, settings.MergeBelowBytes
@@ -134,7 +136,8 @@ func (p *planner) salvage(row *messages.VolumeRow) {
 func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	var due []*messages.VolumeRow
 	for _, row := range rows {
-		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && p.deadShare > 0 && deadShare(row) >= p.wanted(row) && !Damaged(row) {
+		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && p.deadShare > 0 &&
+			deadShare(row) >= p.wanted(row) && !Damaged(row) {
 			due = append(due, row)
 		}
 	}
@@ -192,7 +195,9 @@ func (p *planner) blocked(row *messages.VolumeRow) string {
 	switch {
 	case len(row.Lost) > 0:
 		return "a part of it is lost; it stays until the files in it are deleted"
-	case !Damaged(row) && !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Verified && !m.Damaged }):
+	case !Damaged(row) && !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
+		return m.Verified && !m.Damaged
+	}):
 		return "none of its copies is verified yet"
 	case !p.open[row.Tier]:
 		return fmt.Sprintf("tier %d has no open volume that could take its content", row.Tier)
@@ -213,7 +218,9 @@ func (p *planner) merge(rows []*messages.VolumeRow) {
 		if len(small) < 2 || MaxRetiring-p.retiring < 2 {
 			continue
 		}
-		slices.SortStableFunc(small, func(a, b *messages.VolumeRow) int { return cmp.Compare(a.SealedEnd, b.SealedEnd) })
+		slices.SortStableFunc(small, func(a, b *messages.VolumeRow) int {
+			return cmp.Compare(a.SealedEnd, b.SealedEnd)
+		})
 		for _, row := range small {
 			p.take(row, fmt.Sprintf("it has only %d bytes and is merged with others", row.SealedEnd))
 		}

@@ -43,7 +43,8 @@ func (c Candidate) Refusal() string {
 		return "it does not vote"
 	case !c.Licensed:
 		return "its licence has no failover"
-	case c.State == messages.WorkerState_LEFT || c.State == messages.WorkerState_DECOMMISSIONED || c.State == messages.WorkerState_UNREACHABLE:
+	case c.State == messages.WorkerState_LEFT || c.State == messages.WorkerState_DECOMMISSIONED ||
+		c.State == messages.WorkerState_UNREACHABLE:
 		return "it is " + messages.StateName(c.State)
 	}
 	return ""
@@ -64,7 +65,8 @@ func Compare(a, b Candidate) int {
 // HandsOver reports whether the master should hand over to best, which must be of a better class. A master that an
 // operator promoted stays, unless it is unhealthy or its disk is slow or nearly full.
 func HandsOver(self, best Candidate, promoted bool) bool {
-	if promoted && self.State == messages.WorkerState_HEALTHY && !self.SlowDisk && FreeClass(self.Free, self.Total) > 0 {
+	if promoted && self.State == messages.WorkerState_HEALTHY && !self.SlowDisk &&
+		FreeClass(self.Free, self.Total) > 0 {
 		return false
 	}
 	return best.Node != self.Node && best.Refusal() == "" && Compare(best, self) < 0
@@ -92,8 +94,9 @@ func Rank(candidates []Candidate) []*messages.Candidate {
 	out := make([]*messages.Candidate, len(sorted))
 	for i, c := range sorted {
 		terms := map[string]float64{
-			"health": float64(messages.WorkerState_LEFT-c.State) / float64(messages.WorkerState_LEFT-messages.WorkerState_HEALTHY),
-			"disk":   float64(diskWorth[c.DiskType]) / 3, "free_class": float64(FreeClass(c.Free, c.Total)) / 2,
+			"health": float64(messages.WorkerState_LEFT-c.State) /
+				float64(messages.WorkerState_LEFT-messages.WorkerState_HEALTHY),
+			"disk": float64(diskWorth[c.DiskType]) / 3, "free_class": float64(FreeClass(c.Free, c.Total)) / 2,
 			"disk_speed": float64(1 - slowness(c)),
 		}
 		out[i] = &messages.Candidate{

@@ -10,7 +10,9 @@ import (
 )
 
 func TestRank_OrdersByHealthThenDiskThenFreeClassThenName(t *testing.T) {
-	good := Candidate{State: messages.WorkerState_HEALTHY, Licensed: true, Voter: true, DiskType: "ssd", Free: 50, Total: 100}
+	good := Candidate{
+		State: messages.WorkerState_HEALTHY, Licensed: true, Voter: true, DiskType: "ssd", Free: 50, Total: 100,
+	}
 	with := func(node string, change func(*Candidate)) Candidate {
 		c := good
 		c.Node = node
@@ -35,7 +37,10 @@ func TestRank_OrdersByHealthThenDiskThenFreeClassThenName(t *testing.T) {
 		assert.EqualValues(t, i, c.Rank)
 		assert.Equal(t, i >= 7, c.Refusal != "", c.Node)
 	}
-	assert.Equal(t, []string{"nvme", "a ssd", "b ssd, a little fuller", "full ssd", "hdd", "slow nvme", "degraded nvme", "no licence", "no vote", "left"}, order)
+	assert.Equal(t, []string{
+		"nvme", "a ssd", "b ssd, a little fuller", "full ssd", "hdd", "slow nvme", "degraded nvme", "no licence",
+		"no vote", "left",
+	}, order)
 }
 
 func TestCampaignDelay_GivesTheBetterCandidateAHeadStart(t *testing.T) {
@@ -45,7 +50,10 @@ func TestCampaignDelay_GivesTheBetterCandidateAHeadStart(t *testing.T) {
 }
 
 func TestHandsOver_ToOneThatIsBetterByClassUnlessAnOperatorPromotedTheMaster(t *testing.T) {
-	hdd := Candidate{Node: "hdd", State: messages.WorkerState_HEALTHY, Licensed: true, Voter: true, DiskType: "hdd", Free: 50, Total: 100}
+	hdd := Candidate{
+		Node: "hdd", State: messages.WorkerState_HEALTHY, Licensed: true, Voter: true, DiskType: "hdd",
+		Free: 50, Total: 100,
+	}
 	ssd, other := hdd, hdd
 	ssd.Node, ssd.DiskType, other.Node = "ssd", "ssd", "a"
 	with := func(c Candidate, change func(*Candidate)) Candidate { change(&c); return c }
@@ -61,7 +69,8 @@ func TestHandsOver_ToOneThatIsBetterByClassUnlessAnOperatorPromotedTheMaster(t *
 		{"worse", ssd, hdd, false, false},
 		{"better, but it does not vote", hdd, with(ssd, func(c *Candidate) { c.Voter = false }), false, false},
 		{"promoted", hdd, ssd, true, false},
-		{"promoted, and degraded since", with(hdd, func(c *Candidate) { c.State = messages.WorkerState_DEGRADED }), ssd, true, true},
+		{"promoted, and degraded since", with(hdd, func(c *Candidate) { c.State = messages.WorkerState_DEGRADED }),
+			ssd, true, true},
 		{"promoted, with next to no room for its log", with(hdd, func(c *Candidate) { c.Free = 4 }), ssd, true, true},
 		{"promoted, and its disk is slow now", with(hdd, func(c *Candidate) { c.SlowDisk = true }), ssd, true, true},
 		{"better by disk type, but slow", hdd, with(ssd, func(c *Candidate) { c.SlowDisk = true }), false, false},

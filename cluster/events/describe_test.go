@@ -20,7 +20,9 @@ func TestDescribe_EveryKindHasWords(t *testing.T) {
 func TestDescribe_NamesTheSettingsThatChanged(t *testing.T) {
 	next := settings.Defaults()
 	next.WarnUsedShare = 0.5
-	e := &messages.EventRow{Kind: messages.EventRow_SETTINGS_CHANGED, OldSettings: settings.Defaults(), NewSettings: next}
+	e := &messages.EventRow{
+		Kind: messages.EventRow_SETTINGS_CHANGED, OldSettings: settings.Defaults(), NewSettings: next,
+	}
 	assert.Equal(t, "settings changed: disk.warn_used_share from 0.8 to 0.5", Describe(e).Text)
 }
 

@@ -61,9 +61,11 @@ func existing(own string, replies []*messages.AskFoundingReply) (string, error) 
 	for _, r := range replies {
 		if r.GetClusterId() != "" {
 			if cluster != "" && r.ClusterId != cluster {
-				return "", model.Errorf(model.CodeConflict, op, "%s belongs to cluster %s, but the node at %s to cluster %s, "+
-					"and they share no files. A node that first starts without --join founds a cluster of its own. "+
-					"Stop the node whose files you do not need and move its data directory away, or correct --join",
+				return "", model.Errorf(model.CodeConflict, op,
+					"%s belongs to cluster %s, but the node at %s to cluster %s, "+
+						"and they share no files. A node that first starts without --join founds a cluster of "+
+						"its own. "+
+						"Stop the node whose files you do not need and move its data directory away, or correct --join",
 					holder, cluster, r.Address, r.ClusterId)
 			}
 			cluster, holder = r.ClusterId, "the node at "+r.Address

@@ -27,18 +27,26 @@ func TestDecide_FoundsOnlyWhereNoClusterCanExist(t *testing.T) {
 		want   Decision
 		code   model.Code
 	}{
-		"all wait":                    {change: func(replies) {}, want: founds},
-		"a list in another order":     {change: func(r replies) { r[1].Join = []string{"b", "a", "c", "a"} }, want: founds},
+		"all wait": {change: func(replies) {}, want: founds},
+		"a list in another order": {change: func(r replies) {
+			r[1].Join = []string{"b", "a", "c", "a"}
+		}, want: founds},
 		"the founder has founded":     {change: func(r replies) { r[0].ClusterId = "c-1" }, want: exists},
 		"a lost disk, one other runs": {change: func(r replies) { r[1], r[2].ClusterId = nil, "c-1" }, want: exists},
 		"a lost disk, others down":    {change: func(r replies) { r[1], r[2] = nil, nil }, code: model.CodeUnavailable},
 		"two lost disks, one is down": {change: func(r replies) { r[2] = nil }, code: model.CodeUnavailable},
 		"the founder is down":         {change: func(r replies) { r[0] = nil }, code: model.CodeUnavailable},
-		"another list":                {change: func(r replies) { r[1].Join = []string{"b", "c"} }, code: model.CodeConflict},
-		"two names of one node":       {change: func(r replies) { r[0] = r[1] }, code: model.CodeConflict},
-		"no licence":                  {change: func(r replies) { r[0].License = nil }, code: model.CodeLicenseDenied},
-		"a licence for two":           {change: func(r replies) { r[0].License.Level = "standard" }, code: model.CodeLicenseDenied},
-		"two datacenters":             {change: func(r replies) { r[0].Dc, r[2].Dc = "x", "y" }, code: model.CodeLicenseDenied},
+		"another list": {change: func(r replies) {
+			r[1].Join = []string{"b", "c"}
+		}, code: model.CodeConflict},
+		"two names of one node": {change: func(r replies) { r[0] = r[1] }, code: model.CodeConflict},
+		"no licence":            {change: func(r replies) { r[0].License = nil }, code: model.CodeLicenseDenied},
+		"a licence for two": {change: func(r replies) {
+			r[0].License.Level = "standard"
+		}, code: model.CodeLicenseDenied},
+		"two datacenters": {change: func(r replies) {
+			r[0].Dc, r[2].Dc = "x", "y"
+		}, code: model.CodeLicenseDenied},
 	} {
 		t.Run(name, func(t *testing.T) {
 			addresses, r := waiting("c", "a", "b")

@@ -23,7 +23,9 @@ const StartAbove = "start_above"
 
 // RestoredDisk returns the refusal for a claim whose Confirm check showed that the node's disk was restored.
 func RestoredDisk(node string, known, claim Claim) *model.Error {
-	return model.Errorf(model.CodeConflict, "join", "the disk of %s was restored from an older state: the node was started %d times already, and this directory %d times",
+	return model.Errorf(model.CodeConflict, "join",
+		"the disk of %s was restored from an older state: the node was started %d times already, "+
+			"and this directory %d times",
 		node, known.Incarnation, claim.Incarnation).With(StartAbove, strconv.FormatUint(known.Incarnation, 10))
 }
 

@@ -63,7 +63,8 @@ func TestSlowDisks_AreMuchSlowerThanTheirPeers(t *testing.T) {
 	}
 	var s SlowDisks
 	s.Judge(speeds(1*ms, 1*ms, 104321*time.Microsecond), time.Unix(0, 0))
-	assert.Equal(t, "making a write durable takes 100ms, on the other disks 1ms", s.Reason("n-3"), "a new master sees it at once")
+	assert.Equal(t,
+		"making a write durable takes 100ms, on the other disks 1ms", s.Reason("n-3"), "a new master sees it at once")
 }
 
 // changes plays one disk that changes its speed, and returns the seconds at which the
@@ -134,7 +135,8 @@ func TestSlowDisks_OldRelapsesAreForgotten(t *testing.T) {
 		}
 		return ms
 	})
-	assert.Equal(t, []int{3003, 3040}, relapses[len(relapses)-2:], "30 s after it was fast again, as for the first time")
+	assert.Equal(t, []int{3003, 3040}, relapses[len(relapses)-2:],
+		"30 s after it was fast again, as for the first time")
 }
 
 func TestSlowDisks_AnOldMeasurementIsNone(t *testing.T) {
@@ -174,7 +176,10 @@ func TestSlowDisks_EachRelapseDoublesTheWaitUpToTenMinutes(t *testing.T) {
 		until(true, 100*ms)
 		waits = append(waits, until(false, 1*ms))
 	}
-	assert.Equal(t, []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 10 * time.Minute, 10 * time.Minute, 10 * time.Minute}, waits)
+	assert.Equal(t, []time.Duration{
+		30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 10 * time.Minute,
+		10 * time.Minute, 10 * time.Minute,
+	}, waits)
 }
 
 func TestSlowDisks_AWorkerThatWasRemovedComesBackWithoutItsPast(t *testing.T) {

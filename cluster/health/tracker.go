@@ -60,7 +60,8 @@ func NewTracker(interval time.Duration, now time.Time) *Tracker {
 
 // resumeAt is the number of missed heartbeats that a new master assumes for each logged state.
 var resumeAt = map[messages.WorkerState]int{
-	messages.WorkerState_DEGRADED: DegradedAt, messages.WorkerState_UNREACHABLE: UnreachableAt, messages.WorkerState_DECOMMISSIONED: DecommissionedAt,
+	messages.WorkerState_DEGRADED: DegradedAt, messages.WorkerState_UNREACHABLE: UnreachableAt,
+	messages.WorkerState_DECOMMISSIONED: DecommissionedAt,
 }
 
 // Follow takes over the logged state of a worker; one that has left is forgotten.
@@ -148,12 +149,18 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 	for node, w := range t.workers {
 		missed := t.Missed(node, now)
 		if w.state != messages.WorkerState_HEALTHY && missed == 0 && w.row >= ComeBackAfter {
-			out = append(out, Transition{Node: node, From: w.state, To: messages.WorkerState_HEALTHY, Cause: fmt.Sprintf("%d heartbeats in a row", w.row)})
+			out = append(out, Transition{
+				Node: node, From: w.state, To: messages.WorkerState_HEALTHY,
+				Cause: fmt.Sprintf("%d heartbeats in a row", w.row),
+			})
 			continue
 		}
 		for _, s := range steps {
 			if w.state == s.from && missed >= s.missed {
-				out = append(out, Transition{Node: node, From: s.from, To: s.to, Missed: s.missed, Cause: fmt.Sprintf("%d heartbeats missed", s.missed)})
+				out = append(out, Transition{
+					Node: node, From: s.from, To: s.to, Missed: s.missed,
+					Cause: fmt.Sprintf("%d heartbeats missed", s.missed),
+				})
 				break
 			}
 		}

@@ -32,7 +32,8 @@ func TestTracker_StepsAtExactlyThreeFiveAndTenMissedIntervals(t *testing.T) {
 	tr := NewTracker(interval, begin)
 	tr.Follow("a", messages.WorkerState_HEALTHY, begin)
 	tr.Heard("a", begin)
-	assert.Equal(t, []string{"3s a HEALTHY>DEGRADED 3", "5s a DEGRADED>UNREACHABLE 5", "10s a UNREACHABLE>DECOMMISSIONED 10"},
+	assert.Equal(t,
+		[]string{"3s a HEALTHY>DEGRADED 3", "5s a DEGRADED>UNREACHABLE 5", "10s a UNREACHABLE>DECOMMISSIONED 10"},
 		run(tr, 0, 20*time.Second, nil))
 }
 
@@ -48,7 +49,8 @@ func TestTracker_TwoMissedIntervalsAreNothing(t *testing.T) {
 
 func TestTracker_ANewMasterGoesOnFromTheLoggedStateAfterOneIntervalOfGrace(t *testing.T) {
 	for state, want := range map[messages.WorkerState][]string{
-		messages.WorkerState_HEALTHY:     {"4s a HEALTHY>DEGRADED 3", "6s a DEGRADED>UNREACHABLE 5", "11s a UNREACHABLE>DECOMMISSIONED 10"},
+		messages.WorkerState_HEALTHY: {"4s a HEALTHY>DEGRADED 3", "6s a DEGRADED>UNREACHABLE 5",
+			"11s a UNREACHABLE>DECOMMISSIONED 10"},
 		messages.WorkerState_DEGRADED:    {"3s a DEGRADED>UNREACHABLE 5", "8s a UNREACHABLE>DECOMMISSIONED 10"},
 		messages.WorkerState_UNREACHABLE: {"6s a UNREACHABLE>DECOMMISSIONED 10"},
 	} {
@@ -61,7 +63,9 @@ func TestTracker_ANewMasterGoesOnFromTheLoggedStateAfterOneIntervalOfGrace(t *te
 func TestTracker_ComesBackAfterSeveralHeartbeatsInARow(t *testing.T) {
 	tr := NewTracker(interval, begin)
 	tr.Follow("a", messages.WorkerState_UNREACHABLE, begin)
-	beats := map[time.Duration]bool{time.Second: true, 4 * time.Second: true, 5 * time.Second: true, 6 * time.Second: true}
+	beats := map[time.Duration]bool{
+		time.Second: true, 4 * time.Second: true, 5 * time.Second: true, 6 * time.Second: true,
+	}
 	assert.Equal(t, []string{"6s a UNREACHABLE>HEALTHY 0"}, run(tr, 0, 7*time.Second, func(at time.Duration) {
 		if beats[at] {
 			tr.Heard("a", begin.Add(at))
@@ -92,20 +96,24 @@ func TestTracker_ShowsNoHeartbeatAsMissedThatIsOnItsWay(t *testing.T) {
 }
 
 func TestTracker_TheCountOfADeadWorkerGoesOnUnderANewMaster(t *testing.T) {
-	degraded := &messages.WorkerTransition{To: messages.WorkerState_DEGRADED, Missed: DegradedAt, AtUnixMs: begin.UnixMilli()}
+	degraded := &messages.WorkerTransition{
+		To: messages.WorkerState_DEGRADED, Missed: DegradedAt, AtUnixMs: begin.UnixMilli(),
+	}
 	elected := begin.Add(time.Minute)
 	tr := NewTracker(interval, elected)
 	tr.Follow("a", messages.WorkerState_DEGRADED, elected)
 	assert.Equal(t, DegradedAt+60, tr.Shown("a", degraded, elected, elected))
 	assert.Equal(t, DegradedAt+70, tr.Shown("a", degraded, elected.Add(10*interval), elected.Add(10*interval)))
-	assert.Equal(t, DegradedAt, tr.Shown("a", degraded, elected, begin.Add(-time.Hour)), "by a clock that is behind it has missed no fewer")
+	assert.Equal(t, DegradedAt, tr.Shown("a", degraded, elected, begin.Add(-time.Hour)),
+		"by a clock that is behind it has missed no fewer")
 	tr.Heard("a", elected.Add(10*interval))
 	assert.Zero(t, tr.Shown("a", degraded, elected.Add(10*interval), elected.Add(10*interval)))
 }
 
 func TestLater_ANodeThatCouldNotListenBlamesNobody(t *testing.T) {
 	assert.Equal(t, begin.Add(3*time.Second), Later(begin, 3*time.Second, begin.Add(5*time.Second)))
-	assert.Equal(t, begin.Add(5*time.Second), Later(begin, 9*time.Second, begin.Add(5*time.Second)), "not later than now")
+	assert.Equal(t, begin.Add(5*time.Second), Later(begin, 9*time.Second, begin.Add(5*time.Second)),
+		"not later than now")
 }
 
 func TestTracker_ForgetsWhoHasLeft(t *testing.T) {
@@ -120,7 +128,8 @@ func TestBrake_EngagesWhenManyGoMissingAtOnce(t *testing.T) {
 		n, missing int
 		engaged    bool
 	}{
-		{4, 4, false}, {5, 1, false}, {5, 2, true}, {6, 2, true}, {7, 2, false}, {7, 3, true}, {10, 3, false}, {10, 4, true}, {100, 30, false}, {100, 31, true},
+		{4, 4, false}, {5, 1, false}, {5, 2, true}, {6, 2, true}, {7, 2, false}, {7, 3, true}, {10, 3, false},
+		{10, 4, true}, {100, 30, false}, {100, 31, true},
 	} {
 		b := Brake{Share: 0.3, Window: 10 * interval}
 		var missing []string

@@ -99,7 +99,8 @@ func (h *History) Report(traffic []*messages.RequestCounts) *messages.ReportTraf
 // Answer returns the master's answer to a report, or nil if neither lacks points of the other.
 func (h *History) Answer(r *messages.ReportTraffic) *messages.HistoryPoints {
 	own := h.Report(nil)
-	wants := r.OldestUnixMs != 0 && len(h.hour) < Hour.points() && (len(h.hour) == 0 || r.OldestUnixMs < own.OldestUnixMs)
+	wants := r.OldestUnixMs != 0 && len(h.hour) < Hour.points() &&
+		(len(h.hour) == 0 || r.OldestUnixMs < own.OldestUnixMs)
 	if !wants && r.NewestUnixMs == own.NewestUnixMs {
 		return nil
 	}

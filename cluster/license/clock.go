@@ -24,7 +24,9 @@ func Newer(old, facts *messages.LicenseRow) bool {
 
 // Install returns the row after installing a licence. It installs nothing (changed is false) if IfNewer is set and the
 // licence is not newer, or if the licence has ended by the logged time (expired is true).
-func Install(old *messages.LicenseRow, set *messages.SetLicense, index uint64) (next *messages.LicenseRow, changed, expired bool) {
+func Install(
+	old *messages.LicenseRow, set *messages.SetLicense, index uint64,
+) (next *messages.LicenseRow, changed, expired bool) {
 	facts := set.GetLicense()
 	if set.GetIfNewer() && !Newer(old, facts) {
 		return old, false, false

@@ -12,7 +12,9 @@ import (
 )
 
 func facts(id string, issued, expires int64) *messages.LicenseRow {
-	return &messages.LicenseRow{Id: id, Customer: "c", Level: string(Enterprise), IssuedUnixMs: issued, ExpiresUnixMs: expires}
+	return &messages.LicenseRow{
+		Id: id, Customer: "c", Level: string(Enterprise), IssuedUnixMs: issued, ExpiresUnixMs: expires,
+	}
 }
 
 func set(l *messages.LicenseRow, at int64) *messages.SetLicense {
@@ -116,14 +118,19 @@ func TestNote_TakesBackALeapOfTheClocksUntilItIsADayOld(t *testing.T) {
 	}{
 		{"decades ahead", []int64{2 * hour, 20 * year}, true, 20 * year},
 		{"and right again", []int64{2 * hour, 20 * year, 2*hour + 1000}, false, 2*hour + 1000},
-		{"and right again some hours later", []int64{2 * hour, 20 * year, 20*year + hour, 20*year + 2*hour, 5 * hour}, false, 5 * hour},
+		{"and right again some hours later", []int64{2 * hour, 20 * year, 20*year + hour, 20*year + 2*hour, 5 * hour},
+			false, 5 * hour},
 		{"ahead twice", []int64{2 * hour, 20 * year, 30 * year, 3 * hour}, false, 3 * hour},
-		{"two clocks that differ by a moment take nothing back", []int64{2 * hour, 20 * year, 20*year - 1000, 3 * hour}, false, 3 * hour},
+		{"two clocks that differ by a moment take nothing back", []int64{2 * hour, 20 * year, 20*year - 1000, 3 * hour},
+			false, 3 * hour},
 		{"back before what was seen without a leap", []int64{2 * hour, 3 * hour, 20 * year, 2 * hour}, true, 20 * year},
-		{"back after a right leap: the cluster was off until after the end", append([]int64{2 * hour}, hourly(2*year, 26)...), true, 2*year + 25*hour},
-		{"and that is believed after a day", append(append([]int64{2 * hour}, hourly(2*year, 26)...), 3*hour), true, 2*year + 25*hour},
+		{"back after a right leap: the cluster was off until after the end",
+			append([]int64{2 * hour}, hourly(2*year, 26)...), true, 2*year + 25*hour},
+		{"and that is believed after a day", append(append([]int64{2 * hour}, hourly(2*year, 26)...), 3*hour), true,
+			2*year + 25*hour},
 		{"ahead, then less, and right at last", []int64{2 * hour, 20 * year, 10 * year, 3 * hour}, false, 3 * hour},
-		{"ahead, and then right after the end, for a day", append(append([]int64{2 * hour, 20 * year}, hourly(2*year, 26)...), 3*hour), true, 2*year + 25*hour},
+		{"ahead, and then right after the end, for a day",
+			append(append([]int64{2 * hour, 20 * year}, hourly(2*year, 26)...), 3*hour), true, 2*year + 25*hour},
 		{"ended in time, and moved back", append(hourly(2*hour, 365*24), 10*hour), true, year + hour},
 	} {
 		row := told(installed, c.times...)
@@ -140,7 +147,8 @@ func TestTimeToNote_RightClocksReviveALicenceAtOnceWhateverTheySaidBefore(t *tes
 	const year = 365 * 24 * time.Hour
 	offsets := []time.Duration{-year, -90 * time.Second, 90 * time.Second, 65 * time.Minute, 36 * time.Hour, 20 * year}
 	start := time.Unix(0, 0).Add(30 * year)
-	installed, _, _ := Install(nil, set(facts("a", start.UnixMilli(), start.Add(year).UnixMilli()), start.UnixMilli()), 1)
+	installed, _, _ := Install(nil,
+		set(facts("a", start.UnixMilli(), start.Add(year).UnixMilli()), start.UnixMilli()), 1)
 	n := len(offsets)
 	for i := range n * n * n {
 		row, wrong := installed, []time.Duration{offsets[i%n], offsets[i/n%n], offsets[i/n/n], 0}
@@ -194,13 +202,17 @@ func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 	assert.Equal(t, StateExpired, after.State)
 	assert.EqualValues(t, 1, after.MaxWorkers)
 	require.Len(t, after.Warnings, 4, "%v", after.Warnings)
-	assert.Contains(t, after.Warnings[0].Text, "expired on 1970-04-11T00:00:00Z: the cluster works at the level free. Reads, deletes, repair, drain")
-	assert.Contains(t, after.Warnings[1].Text, "the cluster has 5 data workers and the licence level free allows 1: they stay")
+	assert.Contains(t, after.Warnings[0].Text,
+		"expired on 1970-04-11T00:00:00Z: the cluster works at the level free. Reads, deletes, repair, drain")
+	assert.Contains(t, after.Warnings[1].Text,
+		"the cluster has 5 data workers and the licence level free allows 1: they stay")
 	assert.Contains(t, after.Warnings[2].Text, "new volumes of tier 1 have one copy")
 	assert.Contains(t, after.Warnings[3].Text, "new volumes of tier 2 have one copy")
 
 	early := at(100*day-5*time.Minute, 1)
-	assert.Contains(t, early.Warnings[0].Text, "the clock of this node is 5 minutes behind the time that the licence l-1 counts by", "it ended by a clock that was ahead")
+	assert.Contains(t, early.Warnings[0].Text,
+		"the clock of this node is 5 minutes behind the time that the licence l-1 counts by",
+		"it ended by a clock that was ahead")
 
 	alone := Describe(nil, 1, time.UnixMilli(0))
 	assert.Equal(t, StateNone, alone.State)
@@ -208,7 +220,10 @@ func TestDescribe_WarnsBeforeTheEndAndSaysWhatRemainsAfterIt(t *testing.T) {
 }
 
 func TestCountWorkers_ThoseThatLeftDoNotCount(t *testing.T) {
-	rows := []*messages.WorkerRow{{State: messages.WorkerState_HEALTHY}, {State: messages.WorkerState_LEFT}, {State: messages.WorkerState_DECOMMISSIONED}}
+	rows := []*messages.WorkerRow{
+		{State: messages.WorkerState_HEALTHY}, {State: messages.WorkerState_LEFT},
+		{State: messages.WorkerState_DECOMMISSIONED},
+	}
 	assert.Equal(t, 2, CountWorkers(rows))
 	assert.Nil(t, Of(nil).DenyTier(model.TierRebuildable))
 }

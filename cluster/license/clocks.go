@@ -48,7 +48,9 @@ func WrongClocks(clocks []Clock) (warnings []string) {
 			off, side = -off, "behind"
 		}
 		if off = off.Round(time.Minute); off >= wrongBy {
-			warnings = append(warnings, fmt.Sprintf("the clock of %s is %s %s most others: correct it on that machine ('timedatectl' shows the NTP status)", k.Node, span(off), side))
+			warnings = append(warnings,
+				fmt.Sprintf("the clock of %s is %s %s most others: correct it on that machine ('timedatectl' shows "+
+					"the NTP status)", k.Node, span(off), side))
 		}
 	}
 	if 2*len(warnings) < len(clocks) {
@@ -58,5 +60,8 @@ func WrongClocks(clocks []Clock) (warnings []string) {
 	for _, k := range clocks[:min(len(clocks), maxNamed)] {
 		all = append(all, k.Node+" has "+k.Time.UTC().Format(time.RFC3339))
 	}
-	return []string{"the clocks of the nodes do not agree: " + strings.Join(all, ", ") + "; correct them on those machines ('timedatectl' shows the NTP status)"}
+	return []string{
+		"the clocks of the nodes do not agree: " + strings.Join(all, ", ") +
+			"; correct them on those machines ('timedatectl' shows the NTP status)",
+	}
 }

@@ -34,8 +34,12 @@ func TestWrongClocks_AreNamedWithTheirDifference(t *testing.T) {
 		{[]int64{100, 129, 71}, nil}, // as late as a heartbeat may be
 		{[]int64{100, 9000, 101}, []string{"the clock of b is 2 hours ahead of most others: correct it"}},
 		{[]int64{9000, 100, 9001}, []string{"the clock of b is 2 hours behind most others"}},
-		{[]int64{9000, 9000, 9000, 100, 18000}, []string{"the clock of d is 2 hours behind", "the clock of e is 2 hours ahead"}},
-		{[]int64{9000, 0}, []string{"the clocks of the nodes do not agree: b has 1970-01-01T00:00:00Z, a has 1970-01-01T02:30:00Z; correct them"}},
+		{[]int64{9000, 9000, 9000, 100, 18000},
+			[]string{"the clock of d is 2 hours behind", "the clock of e is 2 hours ahead"}},
+		{[]int64{9000, 0}, []string{
+			"the clocks of the nodes do not agree: b has 1970-01-01T00:00:00Z, a has 1970-01-01T02:30:00Z; " +
+				"correct them",
+		}},
 		{[]int64{9000, 9000, 0, 0}, []string{"the clocks of the nodes do not agree: c has"}},
 		{[]int64{0, 9000, 18000}, []string{"the clocks of the nodes do not agree: a has"}},
 	} {

@@ -24,7 +24,9 @@ const (
 // Describe returns the features, limits and warnings of a licence, given the number of data workers.
 func Describe(row *messages.LicenseRow, workers int, now time.Time) *messages.LicenseInfo {
 	g := Of(row)
-	info := &messages.LicenseInfo{Level: string(g.level), State: StateNone, License: row, MaxWorkers: g.MaxWorkers(), Workers: uint64(workers)}
+	info := &messages.LicenseInfo{
+		Level: string(g.level), State: StateNone, License: row, MaxWorkers: g.MaxWorkers(), Workers: uint64(workers),
+	}
 	switch {
 	case row == nil:
 	case row.Expired:
@@ -47,7 +49,9 @@ func Describe(row *messages.LicenseRow, workers int, now time.Time) *messages.Li
 }
 
 // DescribeIn is Describe for a cluster whose workers are known by their rows.
-func DescribeIn(row *messages.LicenseRow, nodes []string, workers []*messages.WorkerRow, now time.Time) *messages.LicenseInfo {
+func DescribeIn(
+	row *messages.LicenseRow, nodes []string, workers []*messages.WorkerRow, now time.Time,
+) *messages.LicenseInfo {
 	info := Describe(row, CountWorkers(workers), now)
 	info.Warnings = append(info.Warnings, Of(row).labelWarnings(nodes, workers)...)
 	return info
@@ -98,7 +102,8 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 	for _, t := range model.Tiers[:2] { // tier 3 has one copy anyway
 		if d := g.DenyCopies(t); d != nil && workers > 1 {
 			out = append(out, warning.LicenseLimits.Newf(
-				"new volumes of tier %d have one copy, and requests cannot name this tier: %s. Open volumes keep their copies", t, Sentence(d.facts)))
+				"new volumes of tier %d have one copy, and requests cannot name this tier: %s. "+
+					"Open volumes keep their copies", t, Sentence(d.facts)))
 		}
 	}
 	return out
@@ -110,7 +115,9 @@ func EndCostsCopies(row *messages.LicenseRow, workers int) bool {
 		return false
 	}
 	now, before := Of(row), Grant{level: Level(row.Level)}
-	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return before.Replicates(t) && !now.Replicates(t) })
+	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
+		return before.Replicates(t) && !now.Replicates(t)
+	})
 }
 
 // span formats a duration for people.

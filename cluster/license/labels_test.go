@@ -25,13 +25,19 @@ func TestRelabel_WaitsUntilAllWorkersSaySoOrALicenceHasDatacenters(t *testing.T)
 	}{
 		{"nobody asks", []*messages.WorkerRow{labelled("a", ""), labelled("a", "")}, nil, nil},
 		{"one asks", []*messages.WorkerRow{labelled("a", "b"), labelled("a", "")}, nil, []int{0}},
-		{"all ask for the same", []*messages.WorkerRow{labelled("a", "b"), labelled("a", "b")}, []int{0, 1}, []int{0, 1}},
-		{"they ask for different ones", []*messages.WorkerRow{labelled("a", "b"), labelled("a", "c")}, nil, []int{0, 1}},
-		{"the last one is there already", []*messages.WorkerRow{labelled("a", "b"), labelled("b", "")}, []int{0}, []int{0}},
+		{"all ask for the same", []*messages.WorkerRow{labelled("a", "b"), labelled("a", "b")},
+			[]int{0, 1}, []int{0, 1}},
+		{"they ask for different ones", []*messages.WorkerRow{labelled("a", "b"), labelled("a", "c")},
+			nil, []int{0, 1}},
+		{"the last one is there already", []*messages.WorkerRow{labelled("a", "b"), labelled("b", "")},
+			[]int{0}, []int{0}},
 		{"one has no label", []*messages.WorkerRow{labelled("", ""), labelled("a", "b")}, []int{1}, []int{1}},
 		{"one has left", []*messages.WorkerRow{gone, labelled("a", "b")}, []int{1}, []int{1}},
-		{"one has left, another stays", []*messages.WorkerRow{gone, labelled("a", "b"), labelled("a", "")}, nil, []int{1}},
-		{"a minority stays", []*messages.WorkerRow{labelled("a", "b"), labelled("a", "b"), labelled("a", "b"), labelled("a", "")}, nil, []int{0, 1, 2}},
+		{"one has left, another stays", []*messages.WorkerRow{gone, labelled("a", "b"), labelled("a", "")},
+			nil, []int{1}},
+		{"a minority stays", []*messages.WorkerRow{
+			labelled("a", "b"), labelled("a", "b"), labelled("a", "b"), labelled("a", ""),
+		}, nil, []int{0, 1, 2}},
 	} {
 		for _, level := range Levels {
 			want := c.one
@@ -46,12 +52,16 @@ func TestRelabel_WaitsUntilAllWorkersSaySoOrALicenceHasDatacenters(t *testing.T)
 func TestDescribeIn_WarnsOfLabelsThatWaitAndSaysWhatToDo(t *testing.T) {
 	row := &messages.LicenseRow{Id: "l-1", Level: string(Professional), ExpiresUnixMs: 1 << 50}
 	nodes, rows := []string{"n-1", "n-2", "n-3", "n-4"}, []*messages.WorkerRow{
-		labelled("esat", ""), labelled("esat", "east"), labelled("esat", "east"), {Dc: "esat", DcAsked: "west", State: messages.WorkerState_LEFT},
+		labelled("esat", ""), labelled("esat", "east"), labelled("esat", "east"),
+		{Dc: "esat", DcAsked: "west", State: messages.WorkerState_LEFT},
 	}
 	info := DescribeIn(row, nodes, rows, time.UnixMilli(0))
 	require.Len(t, info.Warnings, 1)
-	assert.Equal(t, "started with --dc east and kept in datacenter esat: n-2 and n-3. cross-datacenter replication is not part of the licence level professional, so a new label applies only when all workers have it. "+
-		"If east is right, start the others with it, too (n-1), or remove those that are gone; if it is not, start these workers with their previous label", info.Warnings[0].Text)
+	assert.Equal(t, "started with --dc east and kept in datacenter esat: n-2 and n-3. "+
+		"cross-datacenter replication is not part of the licence level professional, so a new label applies only "+
+		"when all workers have it. "+
+		"If east is right, start the others with it, too (n-1), or remove those that are gone; "+
+		"if it is not, start these workers with their previous label", info.Warnings[0].Text)
 	assert.EqualValues(t, 3, info.Workers)
 	for i := range 20 {
 		nodes, rows = append(nodes, fmt.Sprintf("m-%02d", i)), append(rows, labelled("esat", "west"))

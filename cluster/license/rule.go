@@ -45,7 +45,8 @@ func (g Grant) MaxWorkers() uint64 {
 
 // Replicates reports whether new content of a tier may have more than one copy.
 func (g Grant) Replicates(t model.Tier) bool {
-	return strings.Contains(at(g.level, Tiered).tiers, strconv.Itoa(int(t))) && (t != model.TierCritical || g.Has(Synchronous))
+	return strings.Contains(at(g.level, Tiered).tiers, strconv.Itoa(int(t))) &&
+		(t != model.TierCritical || g.Has(Synchronous))
 }
 
 // SingleCopyTiers returns the tiers of which new volumes get one copy, for want of a licence.
@@ -121,7 +122,8 @@ func (g Grant) DenyCopies(t model.Tier) *Denial {
 	case t == model.TierCritical:
 		return g.Deny(Synchronous)
 	}
-	return g.denial(Tiered, lowestWith(Tiered, func(c cell) bool { return strings.Contains(c.tiers, strconv.Itoa(int(t))) }))
+	return g.denial(Tiered,
+		lowestWith(Tiered, func(c cell) bool { return strings.Contains(c.tiers, strconv.Itoa(int(t))) }))
 }
 
 // DenyWorker returns a denial if no further data worker may register, else nil. Registered workers are never checked
@@ -192,14 +194,18 @@ func Sentence(facts map[string]string) string {
 		if facts["level"] == facts["current_level"] {
 			has = "the limit is that licence's own"
 		}
-		return fmt.Sprintf("%s: %s allows %s, and the cluster has %s; %s. Install a licence on a node of the cluster with `tiercel license install`, then start this node again; or remove a worker that is gone with `tiercel workers remove`",
+		return fmt.Sprintf("%s: %s allows %s, and the cluster has %s; %s. Install a licence on a node of the cluster "+
+			"with `tiercel license install`, then start this node again; "+
+			"or remove a worker that is gone with `tiercel workers remove`",
 			title, current, counted(facts[factLimit], "data worker"), facts[factPresent], has)
 	case facts[factDC] != "":
-		return fmt.Sprintf("the node is in datacenter %s and the cluster in %s, and %s is not part of %s; the level %s has it. If --dc of this node is wrong start it with the right one; "+
+		return fmt.Sprintf("the node is in datacenter %s and the cluster in %s, and %s is not part of %s; "+
+			"the level %s has it. If --dc of this node is wrong start it with the right one; "+
 			"if that of the cluster is, start each of its workers with the right one. %s",
 			facts[factDC], facts[factOtherDC], title, current, has, toDo)
 	case facts[factSetting] != "":
-		return fmt.Sprintf("%s is not part of %s; the level %s has it. %s; without one leave %s out of the change, or set it to false",
+		return fmt.Sprintf(
+			"%s is not part of %s; the level %s has it. %s; without one leave %s out of the change, or set it to false",
 			title, current, has, toDo, facts[factSetting])
 	}
 	return fmt.Sprintf("%s is not part of %s; the level %s has it. %s", title, current, has, toDo)

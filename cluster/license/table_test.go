@@ -81,21 +81,34 @@ func TestDenial_NamesTheFeatureAndTheLowestLevelThatHasIt(t *testing.T) {
 		has     Level
 		says    string
 	}{
-		{Of(nil).Deny(Failover), Failover, Professional, Free, "master failover is not part of the licence level free of this cluster (there is no licence); the level professional has it"},
-		{granted(Standard).Deny(AutoRebalance).ForSetting("a.b"), AutoRebalance, Enterprise, Standard, "without one leave a.b out of the change"},
+		{Of(nil).Deny(Failover), Failover, Professional, Free,
+			"master failover is not part of the licence level free of this cluster (there is no licence); " +
+				"the level professional has it"},
+		{granted(Standard).Deny(AutoRebalance).ForSetting("a.b"), AutoRebalance, Enterprise, Standard,
+			"without one leave a.b out of the change"},
 		{granted(Standard).Deny(Synchronous), Synchronous, Professional, Standard, "(the licence l-1)"},
-		{granted(Professional).Deny(AutoRebalance), AutoRebalance, Enterprise, Professional, "the level enterprise has it"},
-		{granted(Standard).DenyTier(model.TierCritical), Synchronous, Professional, Standard, "synchronous replication (tier 1)"},
+		{granted(Professional).Deny(AutoRebalance), AutoRebalance, Enterprise, Professional,
+			"the level enterprise has it"},
+		{granted(Standard).DenyTier(model.TierCritical), Synchronous, Professional, Standard,
+			"synchronous replication (tier 1)"},
 		{granted(Free).DenyTier(model.TierImportant), Tiered, Standard, Free, "the level standard has it"},
 		{granted(Free).DenyCopies(model.TierRebuildable), Tiered, Standard, Free, "tiered replication"},
-		{Of(nil).DenyWorker(1), Clustering, Standard, Free, "allows 1 data worker, and the cluster has 1; the level standard allows more. Install a licence"},
-		{granted(Standard).DenyWorker(2), DataWorkers, Professional, Standard, "allows 2 data workers, and the cluster has 2"},
-		{granted(Professional).DenyWorker(7), DataWorkers, Enterprise, Professional, "the level enterprise allows more"},
-		{Of(&messages.LicenseRow{Id: "l-2", Level: "enterprise", MaxWorkers: 3}).DenyWorker(3), DataWorkers, Enterprise, Enterprise, "allows 3 data workers, and the cluster has 3; the limit is that licence's own"},
-		{granted(Professional).DenyDC("b", []string{"a"}), CrossDC, Enterprise, Professional, "the node is in datacenter b and the cluster in a"},
-		{granted(Standard).DenyDC("b", []string{"c", "b", "", "a", "c"}), CrossDC, Enterprise, Standard, "the node is in datacenter b and the cluster in a, b and c, and"},
-		{granted(Standard).DenyDC("x", []string{"g", "f", "e", "d", "c", "b", "a"}), CrossDC, Enterprise, Standard, "the cluster in a, b, c, d, e and 2 more, and"},
-		{Of(&messages.LicenseRow{Id: "l-3", Level: "enterprise", Expired: true}).Deny(Quotas), Quotas, Standard, Free, "(the licence l-3 has expired)"},
+		{Of(nil).DenyWorker(1), Clustering, Standard, Free,
+			"allows 1 data worker, and the cluster has 1; the level standard allows more. Install a licence"},
+		{granted(Standard).DenyWorker(2), DataWorkers, Professional, Standard,
+			"allows 2 data workers, and the cluster has 2"},
+		{granted(Professional).DenyWorker(7), DataWorkers, Enterprise, Professional,
+			"the level enterprise allows more"},
+		{Of(&messages.LicenseRow{Id: "l-2", Level: "enterprise", MaxWorkers: 3}).DenyWorker(3), DataWorkers, Enterprise,
+			Enterprise, "allows 3 data workers, and the cluster has 3; the limit is that licence's own"},
+		{granted(Professional).DenyDC("b", []string{"a"}), CrossDC, Enterprise, Professional,
+			"the node is in datacenter b and the cluster in a"},
+		{granted(Standard).DenyDC("b", []string{"c", "b", "", "a", "c"}), CrossDC, Enterprise, Standard,
+			"the node is in datacenter b and the cluster in a, b and c, and"},
+		{granted(Standard).DenyDC("x", []string{"g", "f", "e", "d", "c", "b", "a"}), CrossDC, Enterprise, Standard,
+			"the cluster in a, b, c, d, e and 2 more, and"},
+		{Of(&messages.LicenseRow{Id: "l-3", Level: "enterprise", Expired: true}).Deny(Quotas), Quotas, Standard, Free,
+			"(the licence l-3 has expired)"},
 	} {
 		require.NotNil(t, c.denial, c.says)
 		assert.Equal(t, [3]string{string(c.feature), string(c.needs), string(c.has)},
@@ -105,8 +118,10 @@ func TestDenial_NamesTheFeatureAndTheLowestLevelThatHasIt(t *testing.T) {
 		assert.Equal(t, model.CodeLicenseDenied, model.CodeOf(err))
 		assert.Equal(t, string(c.feature), c.denial.Facts()["feature"])
 		assert.Equal(t, string(c.needs), c.denial.Facts()["level"])
-		assert.Equal(t, Sentence(c.denial.Facts()), err.(*model.Error).Message, "the log's facts give the same sentence")
-		assert.Equal(t, c.has == Enterprise, granted(c.has).Allows(c.denial.Facts()), "%s: enterprise lacks nothing but by a limit of its own", c.says)
+		assert.Equal(t, Sentence(c.denial.Facts()), err.(*model.Error).Message,
+			"the log's facts give the same sentence")
+		assert.Equal(t, c.has == Enterprise, granted(c.has).Allows(c.denial.Facts()),
+			"%s: enterprise lacks nothing but by a limit of its own", c.says)
 		assert.True(t, granted(Enterprise).Allows(c.denial.Facts()), c.says)
 	}
 }
@@ -135,7 +150,9 @@ func TestGrant_ALimitOfItsOwnNarrowsTheLevelAndNeverWidensIt(t *testing.T) {
 }
 
 func TestGrant_SingleCopyTiersAreThoseThatGetOneCopy(t *testing.T) {
-	for level, want := range map[string][3]bool{"": {true, true, true}, "standard": {true, false, false}, "professional": {}, "enterprise": {}} {
+	for level, want := range map[string][3]bool{
+		"": {true, true, true}, "standard": {true, false, false}, "professional": {}, "enterprise": {},
+	} {
 		s := Of(&messages.LicenseRow{Level: level}).SingleCopyTiers()
 		assert.Equal(t, want, [3]bool{s[1], s[2], s[3]}, level)
 	}

@@ -15,7 +15,8 @@ import (
 func healthy() (*messages.LinkRow, *messages.LinkSite) {
 	site := func(name string, now int64) *messages.LinkSite {
 		return &messages.LinkSite{
-			Cluster: name, Generation: 1, Origin: 1, NowUnixMs: now, SentUntilUnixMs: now, Queues: []*messages.LinkBacklog{{}, {}, {}, {}, {}},
+			Cluster: name, Generation: 1, Origin: 1, NowUnixMs: now, SentUntilUnixMs: now,
+			Queues: []*messages.LinkBacklog{{}, {}, {}, {}, {}},
 		}
 	}
 	own, peer := site("a", 100_000), site("b", 9e9)
@@ -39,14 +40,22 @@ func TestStatus_SaysInSyncOnlyWhenNothingCanBeMissing(t *testing.T) {
 		state      string
 		lag, until int64
 	}{
-		"all is sent":            {func(row, site) {}, StateInSync, 0, 100_000},
-		"a change waits":         {func(_ row, s site) { s.Queues[0].Files, s.SentUntilUnixMs = 1, 98_000 }, StateSyncing, 2000, 98_000},
-		"a file is held":         {func(_ row, s site) { s.Queues[4].Files, s.SentUntilUnixMs = 1, 98_000 }, StateHeld, 2000, 98_000},
-		"the first walk runs":    {func(r row, _ site) { r.Report.Walk.EndedUnixMs = 0 }, StateCopying, 7000, 0},
-		"its files are not sent": {func(_ row, s site) { s.Queues[3].Files, s.SentUntilUnixMs = 1, 0 }, StateCopying, 7000, 0},
+		"all is sent": {func(row, site) {}, StateInSync, 0, 100_000},
+		"a change waits": {func(_ row, s site) {
+			s.Queues[0].Files, s.SentUntilUnixMs = 1, 98_000
+		}, StateSyncing, 2000, 98_000},
+		"a file is held": {func(_ row, s site) {
+			s.Queues[4].Files, s.SentUntilUnixMs = 1, 98_000
+		}, StateHeld, 2000, 98_000},
+		"the first walk runs": {func(r row, _ site) { r.Report.Walk.EndedUnixMs = 0 }, StateCopying, 7000, 0},
+		"its files are not sent": {func(_ row, s site) {
+			s.Queues[3].Files, s.SentUntilUnixMs = 1, 0
+		}, StateCopying, 7000, 0},
 		"the peer was recovered": {func(r row, _ site) { r.Report.Peer.Generation++ }, StateCopying, 7000, 0},
 		"it has a new master":    {func(r row, _ site) { r.Report.Peer.Origin++ }, StateComparing, 0, 100_000},
-		"a target hears nothing": {func(r row, _ site) { r.Terms.Role.Source, r.Report.AtUnixMs = "b", 40_000 }, StateDisconnected, 60_000, 9e9},
+		"a target hears nothing": {func(r row, _ site) {
+			r.Terms.Role.Source, r.Report.AtUnixMs = "b", 40_000
+		}, StateDisconnected, 60_000, 9e9},
 		"the old source still owes a file": {func(r row, _ site) {
 			r.Report.Peer.Queues[1].Files, r.Report.Peer.NowUnixMs, r.Report.Peer.SentUntilUnixMs = 1, 100_000, 70_000
 		}, StateSyncing, 30_000, 70_000},
@@ -54,12 +63,16 @@ func TestStatus_SaysInSyncOnlyWhenNothingCanBeMissing(t *testing.T) {
 			r.Terms.Role = &messages.LinkRole{Epoch: 4, Source: "a", Promoted: true}
 			r.Report.AtUnixMs, r.Report.Peer.NowUnixMs, r.Report.Peer.SentUntilUnixMs = 70_000, 70_000, 70_000
 		}, StateDisconnected, 30_000, 70_000},
-		"there was no report yet": {func(r row, _ site) { r.Report.Peer, r.Report.Walk = nil, nil }, StateCopying, 0, 0},
+		"there was no report yet": {func(r row, _ site) {
+			r.Report.Peer, r.Report.Walk = nil, nil
+		}, StateCopying, 0, 0},
 	} {
 		r, s := healthy()
 		c.change(r, s)
 		got := Status(r, s)
-		assert.Equal(t, []any{c.state, c.lag, c.until}, []any{got.State, int64(got.LagMs), got.CompleteUntilUnixMs}, name)
+		assert.Equal(t, []any{c.state, c.lag, c.until}, []any{
+			got.State, int64(got.LagMs), got.CompleteUntilUnixMs,
+		}, name)
 	}
 }
 
@@ -82,10 +95,13 @@ func TestHandOver_WaitsUntilTheSourceHasStoppedAndSentEverything(t *testing.T) {
 
 func TestMerge_GivesBothClustersTheSameTerms(t *testing.T) {
 	ascending := []*messages.LinkTerms{
-		{Role: &messages.LinkRole{Epoch: 2, Source: "b", Switching: true}, Settings: &messages.LinkSettings{Revision: 1}},
-		{Role: &messages.LinkRole{Epoch: 2, Source: "a"}, Settings: &messages.LinkSettings{Revision: 1, BytesPerSecond: 1}},
+		{Role: &messages.LinkRole{Epoch: 2, Source: "b", Switching: true},
+			Settings: &messages.LinkSettings{Revision: 1}},
+		{Role: &messages.LinkRole{Epoch: 2, Source: "a"},
+			Settings: &messages.LinkSettings{Revision: 1, BytesPerSecond: 1}},
 		{Role: &messages.LinkRole{Epoch: 2, Source: "b"}, Settings: &messages.LinkSettings{Revision: 1, Compares: 1}},
-		{Role: &messages.LinkRole{Epoch: 2, Source: "a", Promoted: true}, Settings: &messages.LinkSettings{Revision: 1, Paused: true}},
+		{Role: &messages.LinkRole{Epoch: 2, Source: "a", Promoted: true},
+			Settings: &messages.LinkSettings{Revision: 1, Paused: true}},
 		{Role: &messages.LinkRole{Epoch: 3, Source: "a"}, Settings: &messages.LinkSettings{Revision: 2}},
 	}
 	for i, a := range ascending {
@@ -98,7 +114,8 @@ func TestMerge_GivesBothClustersTheSameTerms(t *testing.T) {
 func TestScope_IsWholeDirectoriesOutsideOfTheClustersOwn(t *testing.T) {
 	assert.Equal(t, []string{"/a-b/", "/a/"}, Directories([]string{"/a/x", "/a", "/a-b/", "/a/"}))
 	for _, prefix := range []string{"", "a", "/a//b", "/.s3", "/lost+found/x"} {
-		assert.Error(t, CheckScope(&messages.LinkScope{Name: "n", Tenant: "t", Prefixes: Directories([]string{prefix})}), prefix)
+		assert.Error(t,
+			CheckScope(&messages.LinkScope{Name: "n", Tenant: "t", Prefixes: Directories([]string{prefix})}), prefix)
 	}
 	all := &messages.LinkScope{Tenant: "t", Prefixes: Directories(nil)}
 	assert.True(t, Covers(all, "t", "/a"))

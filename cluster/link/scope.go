@@ -86,7 +86,8 @@ func CheckScope(s *messages.LinkScope) error {
 	}
 	for _, prefix := range s.Prefixes {
 		if prefix == "" || model.CheckPrefix(prefix) != nil || Excluded(prefix) != "" {
-			return bad("%q cannot be linked; name a directory such as /models/, outside of %s and %s", prefix, model.RecordsDir, lostAndFound)
+			return bad("%q cannot be linked; name a directory such as /models/, outside of %s and %s", prefix,
+				model.RecordsDir, lostAndFound)
 		}
 	}
 	return model.CheckTenant(s.Tenant)

@@ -52,9 +52,10 @@ func Micros(unixMs int64) uint64 { return uint64(min(max(unixMs, 1), 1<<50)) * 1
 
 // Knew reports whether a change was made with knowledge of an older one, which may be nil.
 func Knew(newer, older *messages.LinkStamp) bool {
-	return older != nil && (newer.Origin == older.Origin || slices.ContainsFunc(newer.Seen, func(s *messages.LinkStamp_Seen) bool {
-		return s.Origin == older.Origin && s.TimeUs >= older.TimeUs
-	}))
+	return older != nil &&
+		(newer.Origin == older.Origin || slices.ContainsFunc(newer.Seen, func(s *messages.LinkStamp_Seen) bool {
+			return s.Origin == older.Origin && s.TimeUs >= older.TimeUs
+		}))
 }
 
 // ValidStamp reports whether a stamp from the other cluster can be stored.
@@ -84,7 +85,8 @@ func HasContent(local *messages.FileRow, incoming *messages.LinkEntry) bool {
 
 // SameVersion reports whether a file with this stamp and time differs from a local one only in tier or tags.
 func SameVersion(local *messages.FileRow, stamp *messages.LinkStamp, modifiedUnixMs int64) bool {
-	return stamp.GetContent() != 0 && stamp.Content == local.GetLinkStamp().GetContent() && modifiedUnixMs == local.ModifiedUnixMs
+	return stamp.GetContent() != 0 && stamp.Content == local.GetLinkStamp().GetContent() &&
+		modifiedUnixMs == local.ModifiedUnixMs
 }
 
 // Overtaken reports whether a file is being deleted that the link was too slow to send. p is its pending row, or nil. A
@@ -112,14 +114,16 @@ func Sends(row *messages.LinkRow, cluster string, own, other *messages.LinkEntry
 	if own.Stamp != nil {
 		return !own.Lost && Replaces(own.Stamp, other)
 	}
-	return own.Row != nil && other.Stamp == nil && (row.Scope.TwoWay || cluster == row.Scope.Founder || cluster == row.Terms.Role.Source)
+	return own.Row != nil && other.Stamp == nil &&
+		(row.Scope.TwoWay || cluster == row.Scope.Founder || cluster == row.Terms.Role.Source)
 }
 
 // Attributes returns the write that stores the file of an entry in the other cluster.
 func Attributes(tenant string, in *messages.LinkEntry) *messages.FileAttributes {
 	row := in.Row
 	return &messages.FileAttributes{
-		Tenant: tenant, Path: in.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType, Meta: row.Meta,
+		Tenant: tenant, Path: in.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType,
+		Meta:      row.Meta,
 		SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs, LinkStamp: in.Stamp,
 	}
 }

@@ -58,13 +58,15 @@ func Queued(site *messages.LinkSite, queue messages.LinkQueue) *messages.LinkBac
 func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus {
 	peer, walk := row.Report.Peer, row.Report.Walk
 	s := &messages.LinkStatus{
-		Link: row, Role: RolePeer, Error: row.Report.Error, Backlog: Backlog(own, peer), Conflicts: own.Conflicts + peer.GetConflicts(),
+		Link: row, Role: RolePeer, Error: row.Report.Error, Backlog: Backlog(own, peer),
+		Conflicts: own.Conflicts + peer.GetConflicts(),
 		Held:      Queued(own, messages.LinkQueue_LINK_HELD).Files + Queued(peer, messages.LinkQueue_LINK_HELD).Files,
 		Comparing: walk.GetEndedUnixMs() == 0 || NextWalk(walk, row.Terms, own, peer) != nil,
 	}
 	age := own.NowUnixMs - row.Report.AtUnixMs
 	if s.Error == "" && max(age, -age) > silentAfter.Milliseconds() {
-		s.Error = "there has been no contact with the other cluster for " + (time.Duration(max(age, -age)/1000) * time.Second).String()
+		s.Error = "there has been no contact with the other cluster for " +
+			(time.Duration(max(age, -age)/1000) * time.Second).String()
 	}
 	outgoing, incoming := own.NowUnixMs-own.SentUntilUnixMs, peer.GetNowUnixMs()-peer.GetSentUntilUnixMs()
 	if s.Error != "" { // it may have taken writes since
@@ -113,7 +115,8 @@ func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64
 	elapsed = max(0, now-cmp.Or(walk.GetStartedUnixMs(), now))
 	s.CopyDoneBytes = walk.GetCheckedBytes() - min(walk.GetCheckedBytes(), s.Backlog.Bytes)
 	if s.CopyDoneBytes > 0 {
-		s.CopyEtaMs = uint64(min(1e15, float64(elapsed)*float64(s.CopyTotalBytes-s.CopyDoneBytes)/float64(s.CopyDoneBytes)))
+		s.CopyEtaMs = uint64(min(1e15,
+			float64(elapsed)*float64(s.CopyTotalBytes-s.CopyDoneBytes)/float64(s.CopyDoneBytes)))
 	}
 	return elapsed
 }

@@ -38,7 +38,8 @@ func compareFlags(a, b bool) int {
 // ValidTerms reports whether terms can be those of a link between two clusters. They may lack either part.
 func ValidTerms(t *messages.LinkTerms, one, other string) bool {
 	role := t.GetRole()
-	return (role == nil || role.Source == one || role.Source == other) && max(role.GetEpoch(), t.GetSettings().GetRevision()) < maxCount
+	return (role == nil || role.Source == one || role.Source == other) &&
+		max(role.GetEpoch(), t.GetSettings().GetRevision()) < maxCount
 }
 
 // Writable reports whether the clients of the cluster that has this row may change the link's files.
@@ -69,7 +70,9 @@ func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *mes
 		last.Compares == terms.Settings.Compares) {
 		return nil
 	}
-	walk := &messages.LinkWalk{First: first, Epoch: terms.Role.Epoch, Compares: terms.Settings.Compares, StartedUnixMs: own.NowUnixMs}
+	walk := &messages.LinkWalk{
+		First: first, Epoch: terms.Role.Epoch, Compares: terms.Settings.Compares, StartedUnixMs: own.NowUnixMs,
+	}
 	for _, s := range []*messages.LinkSite{own, peer} {
 		walk.Sites = append(walk.Sites, &messages.LinkSite{
 			Cluster: s.GetCluster(), Generation: s.GetGeneration(), Origin: s.GetOrigin(), DamagedAt: s.GetDamagedAt(),

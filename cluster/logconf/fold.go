@@ -27,17 +27,21 @@ func Start(conf *raftpb.ConfState, snapshot uint64, t Takeover) *raftpb.ConfStat
 
 // Fold returns the set after the entry at index; conf is not changed. Entries of
 // other kinds than configuration changes leave it as it is.
-func Fold(conf *raftpb.ConfState, index uint64, kind raftpb.EntryType, data []byte, t Takeover) (*raftpb.ConfState, error) {
+func Fold(
+	conf *raftpb.ConfState, index uint64, kind raftpb.EntryType, data []byte, t Takeover,
+) (*raftpb.ConfState, error) {
 	if kind == raftpb.EntryType_EntryNormal || t.At != 0 && index <= t.At {
 		return conf, nil
 	}
 	change, err := Decode(kind, data)
 	if err != nil {
-		return nil, model.Errorf(model.CodeCorrupt, "read log", "entry %d is not a configuration change: %w", index, err)
+		return nil, model.Errorf(model.CodeCorrupt, "read log",
+			"entry %d is not a configuration change: %w", index, err)
 	}
 	next, err := apply(conf, index, change)
 	if err != nil {
-		return nil, model.Errorf(model.CodeCorrupt, "read log", "entry %d does not fit the voters %v: %w", index, conf.Voters, err)
+		return nil, model.Errorf(model.CodeCorrupt, "read log",
+			"entry %d does not fit the voters %v: %w", index, conf.Voters, err)
 	}
 	return next, nil
 }

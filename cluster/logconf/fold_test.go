@@ -58,7 +58,8 @@ func TestFold_OrdinaryEntriesChangeNothingAndDamagedOnesAreCorrupt(t *testing.T)
 	assert.Same(t, start, same)
 	_, err = Fold(start, 4, v2, []byte{0xff, 0xff}, Takeover{})
 	assert.Equal(t, model.CodeCorrupt, model.CodeOf(err))
-	_, err = Fold(start, 4, v2, entry(t, &raftpb.ConfChangeV2{Transition: raftpb.ConfChangeTransition(3).Enum()}), Takeover{})
+	_, err = Fold(start, 4, v2,
+		entry(t, &raftpb.ConfChangeV2{Transition: raftpb.ConfChangeTransition(3).Enum()}), Takeover{})
 	assert.Equal(t, model.CodeCorrupt, model.CodeOf(err))
 	assert.ErrorContains(t, err, "no transition 3")
 	_, err = Fold(start, 5, v2, entry(t, &raftpb.ConfChangeV2{}), Takeover{})
@@ -84,7 +85,9 @@ func TestFold_AfterATakeOverWhatWentBeforeCountsAsIfThisNodeHadBeenAlone(t *test
 }
 
 func TestMember_KnowsBothHalvesAndTheLearnersToCome(t *testing.T) {
-	conf := &raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}, Learners: []uint64{3}, LearnersNext: []uint64{4}}
+	conf := &raftpb.ConfState{
+		Voters: []uint64{1}, VotersOutgoing: []uint64{2}, Learners: []uint64{3}, LearnersNext: []uint64{4},
+	}
 	for _, id := range []uint64{1, 2, 3, 4} {
 		assert.True(t, Member(conf, id))
 	}

@@ -32,15 +32,19 @@ type member struct {
 func newMember(t *testing.T, leads bool) *member {
 	t.Helper()
 	m := &member{t: t, log: memberLog{raft.NewMemoryStorage()}, conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}
-	require.NoError(t, m.log.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(5), Term: proto.Uint64(3), ConfState: m.conf}}))
+	require.NoError(t, m.log.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+		Index: proto.Uint64(5), Term: proto.Uint64(3), ConfState: m.conf,
+	}}))
 	for i := uint64(6); i <= 10; i++ {
 		require.NoError(t, m.log.Append([]*raftpb.Entry{logged(i, 4)}))
 	}
 	require.NoError(t, m.log.SetHardState(&raftpb.HardState{Term: proto.Uint64(5), Commit: proto.Uint64(8)}))
 	var err error
 	m.node, err = raft.NewRawNode(&raft.Config{
-		ID: 1, ElectionTick: 10, HeartbeatTick: 1, Storage: m.log, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 16, CheckQuorum: true, PreVote: true,
-		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		ID: 1, ElectionTick: 10, HeartbeatTick: 1, Storage: m.log, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 16,
+		CheckQuorum: true, PreVote: true,
+		DisableProposalForwarding: true, StepDownOnRemoval: true,
+		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 	require.NoError(t, err)
 	m.settle()
@@ -107,19 +111,25 @@ func FuzzRefusal(f *testing.F) {
 	require.NoError(f, err)
 	seeds := [][]byte{nil}
 	for _, kind := range []raftpb.MessageType{
-		raftpb.MessageType_MsgApp, raftpb.MessageType_MsgAppResp, raftpb.MessageType_MsgHeartbeat, raftpb.MessageType_MsgHeartbeatResp, raftpb.MessageType_MsgSnap,
-		raftpb.MessageType_MsgVote, raftpb.MessageType_MsgPreVote, raftpb.MessageType_MsgTimeoutNow, raftpb.MessageType_MsgReadIndex, raftpb.MessageType_MsgReadIndexResp,
+		raftpb.MessageType_MsgApp, raftpb.MessageType_MsgAppResp, raftpb.MessageType_MsgHeartbeat,
+		raftpb.MessageType_MsgHeartbeatResp, raftpb.MessageType_MsgSnap,
+		raftpb.MessageType_MsgVote, raftpb.MessageType_MsgPreVote, raftpb.MessageType_MsgTimeoutNow,
+		raftpb.MessageType_MsgReadIndex, raftpb.MessageType_MsgReadIndexResp,
 	} {
 		for _, index := range []uint64{0, 5, 9, 10, 1000, math.MaxUint64} {
 			seeds = append(seeds, encode(message(kind, func(m *raftpb.Message) {
-				m.Term, m.Index, m.LogTerm, m.Commit = proto.Uint64(6), proto.Uint64(index), proto.Uint64(4), proto.Uint64(10)
+				m.Term, m.Index, m.LogTerm, m.Commit =
+					proto.Uint64(6), proto.Uint64(index), proto.Uint64(4), proto.Uint64(10)
 				if kind == raftpb.MessageType_MsgApp {
 					e := logged(index+1, 6)
 					e.Type, e.Data = v2.Enum(), change
 					m.Entries = []*raftpb.Entry{e}
 				}
 				if kind == raftpb.MessageType_MsgSnap {
-					m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(index), Term: proto.Uint64(6), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}}}}
+					m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+						Index: proto.Uint64(index), Term: proto.Uint64(6),
+						ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}},
+					}}
 				}
 			})))
 		}

@@ -13,9 +13,11 @@ import (
 // peer propose entries or control this node.
 var betweenMembers = map[raftpb.MessageType]bool{
 	raftpb.MessageType_MsgApp: true, raftpb.MessageType_MsgAppResp: true, raftpb.MessageType_MsgSnap: true,
-	raftpb.MessageType_MsgVote: true, raftpb.MessageType_MsgVoteResp: true, raftpb.MessageType_MsgPreVote: true, raftpb.MessageType_MsgPreVoteResp: true,
-	raftpb.MessageType_MsgHeartbeat: true, raftpb.MessageType_MsgHeartbeatResp: true,
-	raftpb.MessageType_MsgTimeoutNow: true, raftpb.MessageType_MsgReadIndex: true, raftpb.MessageType_MsgReadIndexResp: true,
+	raftpb.MessageType_MsgVote: true, raftpb.MessageType_MsgVoteResp: true, raftpb.MessageType_MsgPreVote: true,
+	raftpb.MessageType_MsgPreVoteResp: true,
+	raftpb.MessageType_MsgHeartbeat:   true, raftpb.MessageType_MsgHeartbeatResp: true,
+	raftpb.MessageType_MsgTimeoutNow: true, raftpb.MessageType_MsgReadIndex: true,
+	raftpb.MessageType_MsgReadIndexResp: true,
 }
 
 // Limits far above any real index or term. Larger values from a peer could overflow and crash Raft; a bad term would do
@@ -30,7 +32,8 @@ func Refusal(m *raftpb.Message, self, last uint64) string {
 		return "it is from no other member"
 	case m.Type == nil || !betweenMembers[m.GetType()]:
 		return fmt.Sprintf("members do not send each other %s", m.GetType())
-	case m.GetTerm() == 0 && m.GetType() != raftpb.MessageType_MsgReadIndex && m.GetType() != raftpb.MessageType_MsgReadIndexResp:
+	case m.GetTerm() == 0 && m.GetType() != raftpb.MessageType_MsgReadIndex &&
+		m.GetType() != raftpb.MessageType_MsgReadIndexResp:
 		return "it has no term"
 	case m.GetTerm() > MaxTerm:
 		return fmt.Sprintf("its term is %d, which no election can have reached", m.GetTerm())
@@ -59,7 +62,8 @@ func refuseEntries(m *raftpb.Message) string {
 			return fmt.Sprintf("entry %d stands where %d belongs", e.GetIndex(), index)
 		}
 		if e.GetTerm() < term || e.GetTerm() > m.GetTerm() {
-			return fmt.Sprintf("entry %d is of term %d, after %d, in a message of %d", index, e.GetTerm(), term, m.GetTerm())
+			return fmt.Sprintf("entry %d is of term %d, after %d, in a message of %d", index, e.GetTerm(),
+				term, m.GetTerm())
 		}
 		term = e.GetTerm()
 	}

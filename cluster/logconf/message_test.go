@@ -37,7 +37,10 @@ func TestRefusal_KeepsFromRaftWhatItWouldBreakOn(t *testing.T) {
 	}{
 		{"nothing", &raftpb.Message{}, "no other member"},
 		{"of itself", message(app, func(m *raftpb.Message) { m.From = proto.Uint64(1) }), "no other member"},
-		{"as its own disk would say", message(raftpb.MessageType_MsgStorageAppendResp, func(m *raftpb.Message) { m.From = proto.Uint64(raft.LocalAppendThread) }), "no other member"},
+		{"as its own disk would say",
+			message(raftpb.MessageType_MsgStorageAppendResp, func(m *raftpb.Message) {
+				m.From = proto.Uint64(raft.LocalAppendThread)
+			}), "no other member"},
 		{"without a kind", message(app, func(m *raftpb.Message) { m.Type = nil }), "do not send"},
 		{"an unknown kind", message(99, nil), "do not send"},
 		{"a proposal", message(raftpb.MessageType_MsgProp, nil), "do not send each other MsgProp"},
@@ -45,27 +48,42 @@ func TestRefusal_KeepsFromRaftWhatItWouldBreakOn(t *testing.T) {
 		{"an order to forget the leader", message(raftpb.MessageType_MsgForgetLeader, nil), "do not send"},
 		{"an order to hand over", message(raftpb.MessageType_MsgTransferLeader, nil), "do not send"},
 		{"without a term", message(raftpb.MessageType_MsgVote, func(m *raftpb.Message) { m.Term = nil }), "no term"},
-		{"a term at the end of numbers", message(raftpb.MessageType_MsgVote, func(m *raftpb.Message) { m.Term = proto.Uint64(math.MaxUint64) }), "no election can have reached"},
+		{"a term at the end of numbers",
+			message(raftpb.MessageType_MsgVote, func(m *raftpb.Message) { m.Term = proto.Uint64(math.MaxUint64) }),
+			"no election can have reached"},
 		{"a question with a term", message(raftpb.MessageType_MsgReadIndex, nil), "it has a term"},
-		{"a question without one", message(raftpb.MessageType_MsgReadIndex, func(m *raftpb.Message) { m.Term = nil }), ""},
-		{"committed as far as the log goes", message(beat, func(m *raftpb.Message) { m.Commit = proto.Uint64(last) }), ""},
-		{"committed beyond the log", message(beat, func(m *raftpb.Message) { m.Commit = proto.Uint64(last + 1) }), "the log here ends at 10"},
-		{"committed at the end of numbers", message(beat, func(m *raftpb.Message) { m.Commit = proto.Uint64(math.MaxUint64) }), "the log here ends at 10"},
+		{"a question without one",
+			message(raftpb.MessageType_MsgReadIndex, func(m *raftpb.Message) { m.Term = nil }), ""},
+		{"committed as far as the log goes",
+			message(beat, func(m *raftpb.Message) { m.Commit = proto.Uint64(last) }), ""},
+		{"committed beyond the log", message(beat, func(m *raftpb.Message) { m.Commit = proto.Uint64(last + 1) }),
+			"the log here ends at 10"},
+		{"committed at the end of numbers",
+			message(beat, func(m *raftpb.Message) { m.Commit = proto.Uint64(math.MaxUint64) }),
+			"the log here ends at 10"},
 		{"a snapshot of nothing", message(snap, nil), "no index"},
 		{"a snapshot without voters", message(snap, func(m *raftpb.Message) {
 			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(3)}}
 		}), "no voters"},
 		{"a snapshot at the end of numbers", message(snap, func(m *raftpb.Message) {
-			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(math.MaxUint64), ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}
+			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+				Index: proto.Uint64(math.MaxUint64), ConfState: &raftpb.ConfState{Voters: []uint64{1}},
+			}}
 		}), "where no log can be"},
 		{"a snapshot of a voter twice", message(snap, func(m *raftpb.Message) {
-			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1, 1}}}}
+			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1, 1}},
+			}}
 		}), "voters that cannot be"},
 		{"a snapshot of nobody", message(snap, func(m *raftpb.Message) {
-			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{0}}}}
+			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{0}},
+			}}
 		}), "voters that cannot be"},
 		{"a snapshot", message(snap, func(m *raftpb.Message) {
-			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}
+			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1}},
+			}}
 		}), ""},
 		{"no entries", message(app, entries(10, 4)), ""},
 		{"entries", message(app, entries(10, 4, logged(11, 4), logged(12, 5))), ""},
@@ -89,7 +107,9 @@ func TestRefusal_KeepsFromRaftWhatItWouldBreakOn(t *testing.T) {
 func TestRefusal_TakesEveryKindThatMembersSend(t *testing.T) {
 	for kind := range betweenMembers {
 		m := message(kind, func(m *raftpb.Message) {
-			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}
+			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1}},
+			}}
 			if kind == raftpb.MessageType_MsgReadIndex {
 				m.Term = nil
 			}

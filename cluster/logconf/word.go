@@ -39,7 +39,8 @@ func Forgotten(own Own, w Word) string {
 	case w.Confirmed == 0 || w.Term < own.Term:
 		return "" // a later leader may have replaced the entry
 	case own.Last < w.Confirmed:
-		return fmt.Sprintf("it had confirmed entry %d of term %d, and its log ends at entry %d", w.Confirmed, w.Term, own.Last)
+		return fmt.Sprintf("it had confirmed entry %d of term %d, and its log ends at entry %d", w.Confirmed,
+			w.Term, own.Last)
 	case own.Term < w.Term:
 		return fmt.Sprintf("it had confirmed entries in term %d, and only knows term %d", w.Term, own.Term)
 	}

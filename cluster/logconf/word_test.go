@@ -27,7 +27,8 @@ func TestForgotten_AMemberThatConfirmedMoreThanItHasLostAPartOfItsLog(t *testing
 	}{
 		{"nothing was confirmed", Word{Term: 4}, ""},
 		{"all that was confirmed is there", Word{Term: 4, Confirmed: 20}, ""},
-		{"one entry is missing", Word{Term: 4, Confirmed: 21}, "had confirmed entry 21 of term 4, and its log ends at entry 20"},
+		{"one entry is missing", Word{Term: 4, Confirmed: 21},
+			"had confirmed entry 21 of term 4, and its log ends at entry 20"},
 		{"an earlier leader's entries may have been replaced", Word{Term: 3, Confirmed: 30}, ""},
 		{"a committed entry is never replaced", Word{Term: 3, Remembered: 21}, "had entry 21, which is committed"},
 		{"what it had committed is there", Word{Term: 3, Remembered: 20}, ""},

@@ -23,7 +23,8 @@ func TestCodeOf_FindsTheFirstCodeInTheChain(t *testing.T) {
 		{"an error without a code", io.EOF, model.CodeInternal},
 		{"a coded one", inner, model.CodeCorrupt},
 		{"a wrapped one", fmt.Errorf("get: %w", inner), model.CodeCorrupt},
-		{"an outer code hides the inner", model.Errorf(model.CodeUnavailable, "get", "no copy: %w", inner), model.CodeUnavailable},
+		{"an outer code hides the inner", model.Errorf(model.CodeUnavailable, "get", "no copy: %w", inner),
+			model.CodeUnavailable},
 		{"one of several", errors.Join(io.EOF, inner), model.CodeCorrupt},
 	} {
 		t.Run(c.name, func(t *testing.T) { assert.Equal(t, c.want, model.CodeOf(c.err)) })
@@ -40,7 +41,8 @@ func TestErrorf_KeepsTheCauseForThoseWhoAsk(t *testing.T) {
 func TestError_ReadsAsOneLineWithOpMessageAndCode(t *testing.T) {
 	assert.Equal(t, "get: no such file (not_found)", model.Errorf(model.CodeNotFound, "get", "no such file").Error())
 	assert.Equal(t, "no such file (not_found)", model.Errorf(model.CodeNotFound, "", "no such file").Error())
-	assert.Equal(t, "get: no copy: EOF (unavailable)", model.Errorf(model.CodeUnavailable, "get", "no copy: %w", io.EOF).Error())
+	assert.Equal(t,
+		"get: no copy: EOF (unavailable)", model.Errorf(model.CodeUnavailable, "get", "no copy: %w", io.EOF).Error())
 	withCause := &model.Error{Code: model.CodeInternal, Op: "sync", Message: "the disk refuses", Err: io.ErrShortWrite}
 	assert.Equal(t, "sync: the disk refuses (internal): short write", withCause.Error())
 }

@@ -75,7 +75,8 @@ func JoinPath(prefix, path string) (string, error) {
 		return "", Errorf(CodeInvalidArgument, "check path", "the path is empty")
 	}
 	if len(path) > MaxPathBytes { // report the length that the client sent
-		return "", Errorf(CodeInvalidArgument, "check path", "the path has %d bytes; at most %d are allowed", len(path), MaxPathBytes)
+		return "", Errorf(CodeInvalidArgument, "check path",
+			"the path has %d bytes; at most %d are allowed", len(path), MaxPathBytes)
 	}
 	joined := strings.TrimSuffix(prefix, "/") + "/" + strings.TrimPrefix(path, "/")
 	return joined, CheckPath(joined)
@@ -100,7 +101,8 @@ func checkPrefix(prefix string, most int) error {
 	}
 	body := strings.TrimSuffix(prefix[1:], "/")
 	// The last, unfinished segment may be "." or "..": files may begin so (".gitignore").
-	if i := strings.LastIndexByte(body, '/'); !strings.HasSuffix(prefix, "/") && (body[i+1:] == "." || body[i+1:] == "..") {
+	if i := strings.LastIndexByte(body, '/'); !strings.HasSuffix(prefix, "/") &&
+		(body[i+1:] == "." || body[i+1:] == "..") {
 		if i < 0 {
 			return nil
 		}
@@ -121,7 +123,8 @@ func checkSegments(op, body, whole string) error {
 	for seg := range strings.SplitSeq(body, "/") {
 		switch seg {
 		case "":
-			return Errorf(CodeInvalidArgument, op, "the path has an empty segment; write each %q once and none at the end", "/")
+			return Errorf(CodeInvalidArgument, op,
+				"the path has an empty segment; write each %q once and none at the end", "/")
 		case ".", "..":
 			return Errorf(CodeInvalidArgument, op, "the path has a %q segment; send the path already resolved", seg)
 		}

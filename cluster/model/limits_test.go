@@ -157,8 +157,10 @@ func TestJoinPath_NoPathLeadsOutOfThePrefix(t *testing.T) {
 	for _, c := range []struct{ prefix, path, want string }{
 		{"", "/a", "/a"}, {"", "a", "/a"}, {"/", "a/b", "/a/b"},
 		{"/p", "a", "/p/a"}, {"/p/", "/a", "/p/a"}, {"/p/q", ".gitignore", "/p/q/.gitignore"},
-		{"/p", "", ""}, {"/p", "/", ""}, {"/p", "..", ""}, {"/p", "a/../../b", ""}, {"/p", "./a", ""}, {"/p", "//a", ""}, {"/p", "a/", ""},
-		{"/p", "a\x00", ""}, {"/p", "\xff", ""}, {"/p", strings.Repeat("x", model.MaxPathBytes), ""}, {"/p", strings.Repeat("x", model.MaxPathBytes-3), "/p/" + strings.Repeat("x", model.MaxPathBytes-3)},
+		{"/p", "", ""}, {"/p", "/", ""}, {"/p", "..", ""}, {"/p", "a/../../b", ""}, {"/p", "./a", ""},
+		{"/p", "//a", ""}, {"/p", "a/", ""},
+		{"/p", "a\x00", ""}, {"/p", "\xff", ""}, {"/p", strings.Repeat("x", model.MaxPathBytes), ""},
+		{"/p", strings.Repeat("x", model.MaxPathBytes-3), "/p/" + strings.Repeat("x", model.MaxPathBytes-3)},
 	} {
 		got, err := model.JoinPath(c.prefix, c.path)
 		if c.want == "" {

@@ -26,14 +26,20 @@ func TestBucket_SaysHowLongToWait(t *testing.T) {
 		{"no limit", []take{{0, 0, 100 * mib, 0}, {0, -1, 100 * mib, 0}}},
 		{"a new bucket has nothing saved", []take{{0, 1 * mib, 1 * mib, time.Second}}},
 		{"takers wait one after the other", []take{
-			{0, 4 * mib, 1 * mib, 250 * time.Millisecond}, {0, -1, 1 * mib, 500 * time.Millisecond}, {100 * time.Millisecond, -1, 1 * mib, 650 * time.Millisecond},
+			{0, 4 * mib, 1 * mib, 250 * time.Millisecond}, {0, -1, 1 * mib, 500 * time.Millisecond},
+			{100 * time.Millisecond, -1, 1 * mib, 650 * time.Millisecond},
 		}},
-		{"an idle bucket saves one piece", []take{{0, 4 * mib, 0, 0}, {time.Hour, -1, 1 * mib, 0}, {time.Hour, -1, 1 * mib, 250 * time.Millisecond}}},
+		{"an idle bucket saves one piece",
+			[]take{{0, 4 * mib, 0, 0}, {time.Hour, -1, 1 * mib, 0}, {time.Hour, -1, 1 * mib, 250 * time.Millisecond}}},
 		{"and at a small rate one second", []take{{0, 1 * kib, 0, 0}, {time.Hour, -1, 2 * kib, time.Second}}},
-		{"a higher rate pays the debt sooner", []take{{0, 1 * mib, 2 * mib, 2 * time.Second}, {0, 2 * mib, 2 * mib, 2 * time.Second}}},
+		{"a higher rate pays the debt sooner",
+			[]take{{0, 1 * mib, 2 * mib, 2 * time.Second}, {0, 2 * mib, 2 * mib, 2 * time.Second}}},
 		{"a lower one later", []take{{0, 2 * mib, 2 * mib, time.Second}, {0, 1 * mib, 1 * mib, 3 * time.Second}}},
-		{"no limit forgets the debt", []take{{0, 1 * mib, 90 * mib, 90 * time.Second}, {0, 0, 1, 0}, {0, 1 * mib, 1 * mib, time.Second}}},
-		{"a clock that goes back gives nothing", []take{{time.Minute, 1 * mib, 0, 0}, {0, -1, 1 * mib, time.Second}, {time.Minute, -1, 0, time.Second}}},
+		{"no limit forgets the debt", []take{
+			{0, 1 * mib, 90 * mib, 90 * time.Second}, {0, 0, 1, 0}, {0, 1 * mib, 1 * mib, time.Second},
+		}},
+		{"a clock that goes back gives nothing",
+			[]take{{time.Minute, 1 * mib, 0, 0}, {0, -1, 1 * mib, time.Second}, {time.Minute, -1, 0, time.Second}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var b Bucket

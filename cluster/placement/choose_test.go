@@ -20,13 +20,19 @@ func TestChoose_TakesTheOneWithFewerOutstandingBytes(t *testing.T) {
 	}{
 		{"nothing is open", nil, nil, 0, false},
 		{"the only one", []open{{Volume: 1, Outstanding: 99}}, nil, 0, true},
-		{"fewer outstanding", []open{{Volume: 1, Outstanding: 9}, {Volume: 2, Outstanding: 8}, {Volume: 3, Outstanding: 10}}, nil, 1, true},
+		{"fewer outstanding", []open{
+			{Volume: 1, Outstanding: 9}, {Volume: 2, Outstanding: 8}, {Volume: 3, Outstanding: 10},
+		}, nil, 1, true},
 		{"equal: the emptiest", []open{{Volume: 1, End: 9}, {Volume: 2, End: 8}}, nil, 1, true},
-		{"outstanding before emptiness", []open{{Volume: 1, End: 9}, {Volume: 2, End: 8, Outstanding: 1}}, nil, 0, true},
+		{"outstanding before emptiness", []open{{Volume: 1, End: 9}, {Volume: 2, End: 8, Outstanding: 1}},
+			nil, 0, true},
 		{"all equal: the lowest id", []open{{Volume: 2}, {Volume: 1}}, nil, 1, true},
 		{"avoided", []open{{Volume: 1}, {Volume: 2, Outstanding: 9}}, []uint64{7, 1}, 1, true},
-		{"not the reserve", []open{{Volume: 1, Reserve: true}, {Volume: 2, Outstanding: 9}, {Volume: 3, Outstanding: 8}}, nil, 2, true},
-		{"the reserve, when the others are avoided", []open{{Volume: 1, Reserve: true}, {Volume: 2}}, []uint64{2}, 0, true},
+		{"not the reserve", []open{
+			{Volume: 1, Reserve: true}, {Volume: 2, Outstanding: 9}, {Volume: 3, Outstanding: 8},
+		}, nil, 2, true},
+		{"the reserve, when the others are avoided", []open{{Volume: 1, Reserve: true}, {Volume: 2}},
+			[]uint64{2}, 0, true},
 		{"all avoided", []open{{Volume: 1}, {Volume: 2}}, []uint64{2, 1}, 0, false},
 	} {
 		index, ok := placement.Choose(c.open, c.avoid)

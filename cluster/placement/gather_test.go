@@ -10,7 +10,9 @@ import (
 
 func TestGather_KeepsSmallWritesTogetherUntilTheVolumeIsBusy(t *testing.T) {
 	const limit = placement.GatherBytes
-	idle, writing, busy := placement.Open{Volume: 1}, placement.Open{Volume: 2, Outstanding: 1}, placement.Open{Volume: 3, Outstanding: limit}
+	idle, writing, busy := placement.Open{Volume: 1}, placement.Open{Volume: 2, Outstanding: 1}, placement.Open{
+		Volume: 3, Outstanding: limit,
+	}
 	open := []placement.Open{idle, writing, busy}
 	for _, c := range []struct {
 		name   string

@@ -60,7 +60,8 @@ func (w Weights) Check() error {
 		sum += share
 	}
 	if sum < 0.999 || sum > 1.001 {
-		return model.Errorf(model.CodeInvalidArgument, "placement weights", "the weights sum to %.3f; they must sum to 1", sum)
+		return model.Errorf(model.CodeInvalidArgument, "placement weights",
+			"the weights sum to %.3f; they must sum to 1", sum)
 	}
 	return nil
 }
@@ -218,7 +219,8 @@ func Pick(req Request, workers []Worker, by Weights) (members []string, judged [
 		allowSlow(judged)
 		members = choose(req, members, judged, byNode, d)
 	}
-	return members, mark(judged, members, byNode, d, "a copy in another rack or datacenter, or of similar scores the worker with fewer open volumes, comes first")
+	return members, mark(judged, members, byNode, d,
+		"a copy in another rack or datacenter, or of similar scores the worker with fewer open volumes, comes first")
 }
 
 // Explain judges every worker for a write that goes to an open volume on members. Volumes
@@ -231,7 +233,8 @@ func Explain(req Request, members []string, workers []Worker, by Weights) []Judg
 			d.use(w)
 		}
 	}
-	return mark(judged, members, byNode, d, "open volumes stay where they are for a momentary load or latency, or a small difference in free space")
+	return mark(judged, members, byNode, d,
+		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
 // judge scores the workers, the best first, and applies refuse to each.
@@ -302,7 +305,8 @@ func choose(req Request, members []string, judged []Judgement, byNode map[string
 		for i := range judged {
 			j := &judged[i]
 			w := byNode[j.Node]
-			if j.Refusal != "" || slices.Contains(members, j.Node) || d.sameHost(w) || len(members) == 0 && req.First != "" && j.Node != req.First {
+			if j.Refusal != "" || slices.Contains(members, j.Node) || d.sameHost(w) ||
+				len(members) == 0 && req.First != "" && j.Node != req.First {
 				continue
 			}
 			switch l := d.brings(w); {

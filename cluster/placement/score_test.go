@@ -16,7 +16,8 @@ import (
 
 func worker(node string, change ...func(*placement.Worker)) placement.Worker {
 	w := placement.Worker{
-		Node: node, State: messages.WorkerState_HEALTHY, Reached: true, Known: true, Writable: 1 << 40, Free: 50, Total: 100,
+		Node: node, State: messages.WorkerState_HEALTHY, Reached: true, Known: true, Writable: 1 << 40,
+		Free: 50, Total: 100,
 		DiskType: "ssd", Host: "host of " + node, IOLoad: 0, HasLatency: true,
 	}
 	for _, f := range change {
@@ -38,7 +39,8 @@ func TestScore_IsTheWeightedSumOfItsTerms(t *testing.T) {
 	assert.Zero(t, terms.Disk, "what is critical does not go onto a hard disk while anything else is there")
 	w.IOLoad, w.HasLatency, w.DiskType = -1, false, ""
 	terms, _ = placement.Score(model.TierCritical, "", &w, by)
-	assert.Equal(t, placement.Terms{Free: 0.25, Disk: 0.5, Load: 0.5, Latency: 0.5}, terms, "what was never measured is neither good nor bad")
+	assert.Equal(t, placement.Terms{Free: 0.25, Disk: 0.5, Load: 0.5, Latency: 0.5}, terms,
+		"what was never measured is neither good nor bad")
 }
 
 func TestWeights_AreSharesOfOneWhole(t *testing.T) {
@@ -62,7 +64,8 @@ func TestPick_EveryFilterHasItsName(t *testing.T) {
 		{placement.SameHost, func(w *placement.Worker) { w.Host = "host of b" }},
 	} {
 		workers := []placement.Worker{worker("a", c.change, func(w *placement.Worker) { w.Free = 1 }), worker("b")}
-		members, judged := placement.Pick(placement.Request{Tier: 1, Bytes: 10, Copies: 2}, workers, placement.DefaultWeights())
+		members, judged := placement.Pick(placement.Request{Tier: 1, Bytes: 10, Copies: 2}, workers,
+			placement.DefaultWeights())
 		assert.Equal(t, []string{"b"}, members, c.why)
 		assert.Equal(t, "b", judged[0].Node)
 		assert.Equal(t, c.why, judged[1].Refusal)
@@ -75,20 +78,25 @@ func TestPick_SpreadsOverDatacentersThenRacksThenHosts(t *testing.T) {
 		return func(w *placement.Worker) { w.DC, w.Rack, w.Free = dc, rack, free }
 	}
 	workers := []placement.Worker{
-		worker("a", at("x", "r1", 90)), worker("b", at("x", "r1", 80)), worker("c", at("x", "r2", 30)), worker("d", at("y", "r1", 10)),
+		worker("a", at("x", "r1", 90)), worker("b", at("x", "r1", 80)), worker("c", at("x", "r2", 30)),
+		worker("d", at("y", "r1", 10)),
 	}
 	for copies, want := range [][]string{{}, {"a"}, {"a", "d"}, {"a", "d", "c"}, {"a", "d", "c", "b"}} {
 		members, _ := placement.Pick(placement.Request{Tier: 1, Copies: copies}, workers, placement.DefaultWeights())
 		assert.ElementsMatch(t, want, members)
 	}
-	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 1, Beside: []string{"a"}}, workers, placement.DefaultWeights())
+	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 1, Beside: []string{"a"}}, workers,
+		placement.DefaultWeights())
 	assert.Equal(t, []string{"d"}, members, "a further copy goes away from those that stay")
 
 	_, judged := placement.Pick(placement.Request{Tier: 1, Copies: 2}, workers, placement.DefaultWeights())
 	for _, j := range judged {
-		assert.Equal(t, j.Node == "b" || j.Node == "c", j.Detail != "", "%s: who is passed over for a lower score hears why", j.Node)
+		assert.Equal(t, j.Node == "b" || j.Node == "c", j.Detail != "",
+			"%s: who is passed over for a lower score hears why", j.Node)
 	}
-	_, judged = placement.Pick(placement.Request{Tier: 1, Copies: 4}, append(workers, worker("left", func(w *placement.Worker) { w.State = messages.WorkerState_LEFT })), placement.DefaultWeights())
+	_, judged = placement.Pick(placement.Request{Tier: 1, Copies: 4},
+		append(workers, worker("left", func(w *placement.Worker) { w.State = messages.WorkerState_LEFT })),
+		placement.DefaultWeights())
 	assert.Len(t, judged, 4, "who has left is nobody's worker")
 }
 
@@ -115,23 +123,31 @@ func TestPick_OpenVolumesTakeTurns(t *testing.T) {
 
 func TestPick_TheFirstMemberCanBeGiven(t *testing.T) {
 	workers := []placement.Worker{
-		worker("a"), worker("b"), worker("c", func(w *placement.Worker) { w.Free = 1 }), worker("d", func(w *placement.Worker) { w.Draining = true }),
+		worker("a"), worker("b"), worker("c", func(w *placement.Worker) { w.Free = 1 }),
+		worker("d", func(w *placement.Worker) { w.Draining = true }),
 		worker("e", func(w *placement.Worker) { w.Host, w.Free = "host of c", 2 }),
 	}
-	for first, want := range map[string][]string{"": {"a", "b"}, "b": {"b", "a"}, "c": {"c", "a"}, "e": {"e", "a"}, "d": nil, "nobody": nil} {
-		members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 2, First: first}, workers, placement.DefaultWeights())
+	for first, want := range map[string][]string{
+		"": {"a", "b"}, "b": {"b", "a"}, "c": {"c", "a"}, "e": {"e", "a"}, "d": nil, "nobody": nil,
+	} {
+		members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 2, First: first}, workers,
+			placement.DefaultWeights())
 		assert.Equal(t, want, members, "first %q", first)
 	}
 }
 
 func TestExplain_TheChoiceIsWhereTheVolumeIs(t *testing.T) {
 	workers := []placement.Worker{
-		worker("a"), worker("b", func(w *placement.Worker) { w.Free = 40 }), worker("c", func(w *placement.Worker) { w.Host = "host of b" }),
+		worker("a"), worker("b", func(w *placement.Worker) { w.Free = 40 }),
+		worker("c", func(w *placement.Worker) { w.Host = "host of b" }),
 		worker("d", func(w *placement.Worker) { w.State, w.Free = messages.WorkerState_DEGRADED, 30 }),
 	}
-	judged := placement.Explain(placement.Request{Tier: 1, Copies: 2}, []string{"b", "d"}, workers, placement.DefaultWeights())
+	judged := placement.Explain(placement.Request{Tier: 1, Copies: 2}, []string{"b", "d"}, workers,
+		placement.DefaultWeights())
 	require.Len(t, judged, 4)
-	assert.Equal(t, []string{"b", "d", "a", "c"}, []string{judged[0].Node, judged[1].Node, judged[2].Node, judged[3].Node})
+	assert.Equal(t, []string{"b", "d", "a", "c"}, []string{
+		judged[0].Node, judged[1].Node, judged[2].Node, judged[3].Node,
+	})
 	assert.Equal(t, []int{1, 2, 0, 0}, []int{judged[0].Chosen, judged[1].Chosen, judged[2].Chosen, judged[3].Chosen})
 	assert.Empty(t, judged[1].Refusal, "a new volume would not be there, and this one is")
 	assert.Contains(t, judged[2].Detail, "open volumes stay where they are")
@@ -143,7 +159,8 @@ func TestLasting_LeavesOutWhatChangesWithEveryWrite(t *testing.T) {
 	idle := worker("a")
 	busy := worker("a", func(w *placement.Worker) { w.IOLoad, w.Latency, w.Open = 1, time.Second, 7 })
 	assert.InDelta(t, 0.4*0.5+0.3*0.9, placement.Lasting(model.TierCritical, "", &idle, by), 1e-9)
-	assert.InDelta(t, placement.Lasting(model.TierCritical, "", &idle, by), placement.Lasting(model.TierCritical, "", &busy, by), 1e-9)
+	assert.InDelta(t, placement.Lasting(model.TierCritical, "", &idle, by),
+		placement.Lasting(model.TierCritical, "", &busy, by), 1e-9)
 }
 
 func TestPick_AnSSDIsPreferredToAHardDiskHoweverManyVolumesAreOpen(t *testing.T) {
@@ -175,7 +192,8 @@ func TestPick_PropertiesOverManyClusters(t *testing.T) {
 		hosts := map[string]bool{}
 		for i := range 1 + rng.IntN(12) {
 			w := worker(fmt.Sprintf("w%d", i), func(w *placement.Worker) {
-				w.Host, w.Rack, w.DC = fmt.Sprint("h", rng.IntN(8)), fmt.Sprint("r", rng.IntN(3)), fmt.Sprint("d", rng.IntN(2))
+				w.Host, w.Rack, w.DC =
+					fmt.Sprint("h", rng.IntN(8)), fmt.Sprint("r", rng.IntN(3)), fmt.Sprint("d", rng.IntN(2))
 				w.Free, w.DiskType = uint64(rng.IntN(100)), []string{"nvme", "ssd", "hdd", ""}[rng.IntN(4)]
 				w.IOLoad, w.Open = rng.Float64(), rng.IntN(4)
 				w.Draining = rng.IntN(6) == 0

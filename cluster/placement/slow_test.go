@@ -19,9 +19,14 @@ func TestPick_ASlowDiskIsUsedOnlyWhereACopyWouldBeMissing(t *testing.T) {
 	}{
 		{"three others", []placement.Worker{worker("b"), worker("c"), worker("d")}, []string{"b", "c", "d"}},
 		{"two others", []placement.Worker{worker("b"), worker("c")}, []string{"a", "b", "c"}},
-		{"two others, and another slow one: each of the others has a copy", []placement.Worker{worker("b"), worker("c"), worker("d", slow(99))}, []string{"a", "b", "c"}},
-		{"three others on two hosts", []placement.Worker{worker("b"), worker("c"), worker("d", func(w *placement.Worker) { w.Host = "host of c" })}, []string{"a", "b", "c"}},
-		{"one of three others is full", []placement.Worker{worker("b"), worker("c"), worker("d", func(w *placement.Worker) { w.Writable = 0 })}, []string{"a", "b", "c"}},
+		{"two others, and another slow one: each of the others has a copy",
+			[]placement.Worker{worker("b"), worker("c"), worker("d", slow(99))}, []string{"a", "b", "c"}},
+		{"three others on two hosts", []placement.Worker{
+			worker("b"), worker("c"), worker("d", func(w *placement.Worker) { w.Host = "host of c" }),
+		}, []string{"a", "b", "c"}},
+		{"one of three others is full", []placement.Worker{
+			worker("b"), worker("c"), worker("d", func(w *placement.Worker) { w.Writable = 0 }),
+		}, []string{"a", "b", "c"}},
 	} {
 		workers := append(c.workers, worker("a", slow(100)))
 		members, judged := placement.Pick(placement.Request{Tier: 1, Copies: 3}, workers, placement.DefaultWeights())

@@ -26,7 +26,8 @@ func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) <
 func WorkerOf(node string, row *messages.WorkerRow, s *Space, cluster *messages.ClusterRow) Worker {
 	grant := license.Of(cluster.GetLicense())
 	w := Worker{
-		Node: node, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1, Draining: row.Draining,
+		Node: node, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
+		Draining: row.Draining,
 	}
 	if !grant.Has(license.DiskPlacement) {
 		w.DiskType = ""
@@ -49,7 +50,8 @@ func WorkerOf(node string, row *messages.WorkerRow, s *Space, cluster *messages.
 	}
 	if share := cluster.GetSettings().GetFullUsedShare(); share > 0 && r.TotalBytes > 0 {
 		if used := 1 - float64(r.FreeBytes)/float64(r.TotalBytes); used >= share {
-			w.Watermark = fmt.Sprintf("%.0f %% of its disk are used; from %.0f %% on it gets no new volumes", 100*used, 100*share)
+			w.Watermark = fmt.Sprintf("%.0f %% of its disk are used; from %.0f %% on it gets no new volumes",
+				100*used, 100*share)
 		}
 	}
 	return w
@@ -66,7 +68,9 @@ func ShortOfSpace(r *messages.CapacityReport) bool {
 
 // WeightsOf returns the weights that the settings have, or the default ones if those are invalid.
 func WeightsOf(s *messages.Settings) Weights {
-	w := Weights{Free: s.GetWeightFree(), Disk: s.GetWeightDisk(), Load: s.GetWeightLoad(), Latency: s.GetWeightLatency()}
+	w := Weights{
+		Free: s.GetWeightFree(), Disk: s.GetWeightDisk(), Load: s.GetWeightLoad(), Latency: s.GetWeightLatency(),
+	}
 	if s == nil || w.Check() != nil {
 		return DefaultWeights()
 	}

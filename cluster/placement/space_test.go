@@ -11,7 +11,9 @@ import (
 
 func TestWorkerOf_DisksAndDatacentersAreAlikeToPlacementWhereTheyAreNotLicensed(t *testing.T) {
 	row := &messages.WorkerRow{DiskType: "nvme", Dc: "east", Rack: "r", Host: "h", State: messages.WorkerState_HEALTHY}
-	for level, want := range map[string][2]string{"": {"", ""}, "standard": {"", ""}, "professional": {"nvme", ""}, "enterprise": {"nvme", "east"}} {
+	for level, want := range map[string][2]string{
+		"": {"", ""}, "standard": {"", ""}, "professional": {"nvme", ""}, "enterprise": {"nvme", "east"},
+	} {
 		w := placement.WorkerOf("w", row, nil, &messages.ClusterRow{License: &messages.LicenseRow{Level: level}})
 		assert.Equal(t, want, [2]string{w.DiskType, w.DC}, level)
 		assert.Equal(t, "h", w.Host, "%s: two copies are never on one host", level)

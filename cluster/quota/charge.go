@@ -12,7 +12,8 @@ func Charge(cluster *messages.ClusterRow, fileTier uint32, size uint64) int64 {
 	if !cluster.GetSettings().GetQuotaCountsCopies() {
 		return int64(size)
 	}
-	return int64(size) * int64(tier.Wanted(cluster.GetTiers(), model.Tier(fileTier), int(cluster.GetReplicationFactor())))
+	return int64(size) * int64(tier.Wanted(cluster.GetTiers(), model.Tier(fileTier),
+		int(cluster.GetReplicationFactor())))
 }
 
 // Charged returns the bytes that a file was charged when it was written, or 0 for nil.

@@ -29,7 +29,8 @@ func TestForecast_FollowsTheGrowthThatWasSeen(t *testing.T) {
 		want    time.Duration // from now on; -1: none
 	}{
 		{"steady growth of ten a second", []int64{0, 100, 200, 300}, 1300, 300, 100 * time.Second},
-		{"the usage of this moment counts, not that of the last sample", []int64{0, 100, 200, 300}, 1300, 800, 50 * time.Second},
+		{"the usage of this moment counts, not that of the last sample", []int64{0, 100, 200, 300}, 1300, 800,
+			50 * time.Second},
 		{"full already", []int64{0, 100, 200, 300}, 300, 300, 0},
 		{"over already", []int64{0, 100, 200, 300}, 200, 300, 0},
 		{"too few samples", []int64{0, 100, 200}, 1000, 200, -1},

@@ -82,7 +82,8 @@ func (l *Ledger) Reserve(a Account, ask Ask, now time.Time) (held bool, refusal 
 		return false, refuse(a, ask, reserved)
 	}
 	if len(l.holds) >= MaxHolds {
-		return false, model.Errorf(model.CodeOverloaded, "reserve", "%d writes of tenants with limits are under way; try again", len(l.holds))
+		return false, model.Errorf(model.CodeOverloaded, "reserve",
+			"%d writes of tenants with limits are under way; try again", len(l.holds))
 	}
 	l.holds[ask.Key] = hold{tenant: ask.Tenant, bytes: ask.MoreBytes, heard: now}
 	l.add(ask.Tenant, ask.MoreBytes)
@@ -91,7 +92,8 @@ func (l *Ledger) Reserve(a Account, ask Ask, now time.Time) (held bool, refusal 
 
 func refuse(a Account, ask Ask, reserved int64) error {
 	return model.Errorf(model.CodeQuotaExceeded, "reserve",
-		"tenant %s uses %d of %d bytes, %d more are reserved for writes under way, and this one asks for %d; delete files (and their old versions) or have the limit raised",
+		"tenant %s uses %d of %d bytes, %d more are reserved for writes under way, and this one asks for %d; "+
+			"delete files (and their old versions) or have the limit raised",
 		ask.Tenant, a.UsedBytes, a.LimitBytes, reserved, ask.MoreBytes).
 		With("tenant", ask.Tenant).With("limit_bytes", decimal(a.LimitBytes)).With("used_bytes", decimal(a.UsedBytes)).
 		With("reserved_bytes", decimal(reserved)).With("asked_bytes", decimal(ask.MoreBytes))

@@ -57,7 +57,9 @@ func TestReserve_TheRefusalSaysEveryFigure(t *testing.T) {
 	_, err := l.Reserve(account(100, 40), ask(2, 31), t0)
 	var e *model.Error
 	require.True(t, errors.As(err, &e))
-	assert.Equal(t, map[string]string{"tenant": "a", "limit_bytes": "100", "used_bytes": "40", "reserved_bytes": "30", "asked_bytes": "31"}, e.Details)
+	assert.Equal(t, map[string]string{
+		"tenant": "a", "limit_bytes": "100", "used_bytes": "40", "reserved_bytes": "30", "asked_bytes": "31",
+	}, e.Details)
 	assert.EqualValues(t, 30, l.Reserved("a"), "a refusal reserves nothing")
 }
 
@@ -108,7 +110,9 @@ func TestInherit_AnUploadOfAnEarlierMasterCountsOnceWhenItGoesOn(t *testing.T) {
 func TestLedger_HoldsEndWithTheirSessionOrTheirLease(t *testing.T) {
 	l := quota.NewLedger()
 	for session := range uint64(3) {
-		_, err := l.Reserve(account(100, 0), quota.Ask{Key: quota.Key{Session: session, Write: 1}, Tenant: "a", MoreBytes: 10}, t0)
+		_, err := l.Reserve(account(100, 0), quota.Ask{
+			Key: quota.Key{Session: session, Write: 1}, Tenant: "a", MoreBytes: 10,
+		}, t0)
 		require.NoError(t, err)
 	}
 	assert.Equal(t, []uint64{0, 1, 2}, l.Sessions())
@@ -116,7 +120,9 @@ func TestLedger_HoldsEndWithTheirSessionOrTheirLease(t *testing.T) {
 	assert.Equal(t, 0, l.SessionGone(1))
 	assert.EqualValues(t, 20, l.Reserved("a"))
 
-	_, err := l.Reserve(account(100, 0), quota.Ask{Key: quota.Key{Session: 2, Write: 1}, Tenant: "a", MoreBytes: 10}, t0.Add(time.Minute))
+	_, err := l.Reserve(account(100, 0), quota.Ask{
+		Key: quota.Key{Session: 2, Write: 1}, Tenant: "a", MoreBytes: 10,
+	}, t0.Add(time.Minute))
 	require.NoError(t, err)
 	assert.Equal(t, 0, l.Expire(t0.Add(quota.Lease-1)))
 	assert.Equal(t, 1, l.Expire(t0.Add(quota.Lease)), "the one that was heard of since stays")
@@ -164,7 +170,9 @@ func TestLedger_NeverPromisesMoreThanTheLimit(t *testing.T) {
 }
 
 func TestCharge_IsTheSizeOrTheSizeTimesTheCopiesThatTheTierWants(t *testing.T) {
-	cluster := &messages.ClusterRow{ReplicationFactor: 2, Settings: &messages.Settings{}, Tiers: []*messages.TierRow{{Tier: 2, Copies: 5}}}
+	cluster := &messages.ClusterRow{
+		ReplicationFactor: 2, Settings: &messages.Settings{}, Tiers: []*messages.TierRow{{Tier: 2, Copies: 5}},
+	}
 	for tier, copies := range map[uint32]int64{1: 3, 2: 5, 3: 1} {
 		cluster.Settings.QuotaCountsCopies = false
 		assert.EqualValues(t, 100, quota.Charge(cluster, tier, 100))
@@ -173,7 +181,8 @@ func TestCharge_IsTheSizeOrTheSizeTimesTheCopiesThatTheTierWants(t *testing.T) {
 	}
 	assert.EqualValues(t, 9, quota.Charge(nil, 1, 9), "a cluster without settings counts bytes")
 	assert.EqualValues(t, 7, quota.Charged(&messages.FileRow{SizeBytes: 7}))
-	assert.EqualValues(t, 21, quota.Charged(&messages.FileRow{SizeBytes: 7, ChargedBytes: 21}), "as it was settled when it was written")
+	assert.EqualValues(t, 21, quota.Charged(&messages.FileRow{SizeBytes: 7, ChargedBytes: 21}),
+		"as it was settled when it was written")
 	assert.Zero(t, quota.Charged(nil))
 }
 

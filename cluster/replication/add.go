@@ -52,7 +52,8 @@ func (p *planner) awayCause(node string) string {
 func (p *planner) goneReason(node string) reason {
 	return reason{
 		JobKey{Kind: messages.JobKind_EVACUATION, Subject: node},
-		fmt.Sprintf("worker %s is %s", node, strings.Replace(messages.StateName(p.workers[node].State), "left", "gone for good", 1)),
+		fmt.Sprintf("worker %s is %s", node,
+			strings.Replace(messages.StateName(p.workers[node].State), "left", "gone for good", 1)),
 	}
 }
 
@@ -111,7 +112,10 @@ func (p *planner) add(v *volume) {
 // is better than a worse place.
 func (p *planner) choose(v *volume, beside []string, allowed func(*Worker) bool) (node, decision, blocked string) {
 	all := p.candidates(allowed)
-	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Beside: beside, Preference: tier.Preference(p.in.Tiers, v.tier)}
+	req := placement.Request{
+		Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Beside: beside,
+		Preference: tier.Preference(p.in.Tiers, v.tier),
+	}
 	best, judged := placement.Pick(req, all, p.in.Weights)
 	if len(best) == 0 {
 		return "", "", "no worker can take a further copy" + placement.Refusals(judged)
@@ -119,13 +123,14 @@ func (p *planner) choose(v *volume, beside []string, allowed func(*Worker) bool)
 	if p.room(best[0]) {
 		return best[0], placement.Decision(judged, 1), ""
 	}
-	// The best worker is busy. Take another one if it is as far from the other copies and has as good a disk. Pick still
-	// gets the nodes in beside, to know where the other copies are.
+	// The best worker is busy. Take another one if it is as far from the other copies and has as good a disk. Pick
+	// still gets the nodes in beside, to know where the other copies are.
 	free := slices.DeleteFunc(slices.Clone(all), func(w placement.Worker) bool {
 		return !p.room(w.Node) && !slices.Contains(beside, w.Node)
 	})
 	next, others := placement.Pick(req, free, p.in.Weights)
-	if len(next) == 0 || p.workers[next[0]].Slow != "" && p.workers[best[0]].Slow == "" || others[0].Terms.Disk < judged[0].Terms.Disk ||
+	if len(next) == 0 || p.workers[next[0]].Slow != "" && p.workers[best[0]].Slow == "" ||
+		others[0].Terms.Disk < judged[0].Terms.Disk ||
 		p.spread(append(slices.Clone(beside), next[0])).compare(p.spread(append(slices.Clone(beside), best[0]))) < 0 {
 		return "", "", ""
 	}

@@ -26,13 +26,20 @@ func TestAdoptable_OnlyWhatIsFromBeforeARecoveryAndNeeded(t *testing.T) {
 	}{
 		{"the row does not know it", sealed(other), nil, nil, true},
 		{"it came back since", sealed(other, own), own, nil, true},
-		{"it was reopened since", sealed(own), own, func(r *messages.VolumeReport) { r.ReplicaGen, r.Generation = 7, 4 }, true},
-		{"one of several was not", sealed(other, own), own, func(r *messages.VolumeReport) { r.ReplicaGen, r.Generation = 7, 4 }, false},
+		{"it was reopened since", sealed(own), own, func(r *messages.VolumeReport) {
+			r.ReplicaGen, r.Generation = 7, 4
+		}, true},
+		{"one of several was not", sealed(other, own), own, func(r *messages.VolumeReport) {
+			r.ReplicaGen, r.Generation = 7, 4
+		}, false},
 		{"it is what the row says", sealed(own), own, func(r *messages.VolumeReport) { r.ReplicaGen = 7 }, false},
 		{"another copy is whole", sealed(&messages.VolumeMember{Node: "a", Verified: true}), nil, nil, false},
-		{"and was found damaged", sealed(&messages.VolumeMember{Node: "a", Verified: true, Damaged: true}), nil, nil, true},
-		{"it was made after the recovery", sealed(other), nil, func(r *messages.VolumeReport) { r.ReplicaGen = 100 }, false},
-		{"its place is being made anew", sealed(&messages.VolumeMember{Node: "b", ReplicaGen: 101}), &messages.VolumeMember{Node: "b", ReplicaGen: 101}, nil, false},
+		{"and was found damaged", sealed(&messages.VolumeMember{Node: "a", Verified: true, Damaged: true}),
+			nil, nil, true},
+		{"it was made after the recovery", sealed(other), nil,
+			func(r *messages.VolumeReport) { r.ReplicaGen = 100 }, false},
+		{"its place is being made anew", sealed(&messages.VolumeMember{Node: "b", ReplicaGen: 101}),
+			&messages.VolumeMember{Node: "b", ReplicaGen: 101}, nil, false},
 		{"it is damaged", sealed(other), nil, func(r *messages.VolumeReport) { r.Damage = "torn" }, false},
 		{"it is empty", sealed(other), nil, func(r *messages.VolumeReport) { r.End = 0 }, false},
 		{"the volume is open", &messages.VolumeRow{State: messages.VolumeState_OPEN}, nil, nil, false},

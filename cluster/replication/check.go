@@ -52,5 +52,6 @@ func (p *planner) check(d uncheckedRemoval) {
 		}
 		return
 	}
-	p.block(d.job, fmt.Sprintf("no other copy of volume %d could be read, so the one on %s stays: %s", v.row.Id, d.leaves.Node, why))
+	p.block(d.job, fmt.Sprintf("no other copy of volume %d could be read, so the one on %s stays: %s", v.row.Id,
+		d.leaves.Node, why))
 }

@@ -35,7 +35,9 @@ func DryRun(in Input, kind messages.JobKind, subject string) (moves []Move, byte
 		if kind == messages.JobKind_DRAIN {
 			from = subject
 		}
-		moves = append(moves, Move{Volume: s.Volume, Tier: s.Tier, Bytes: s.Bytes, From: from, To: s.Node, Job: key, Why: s.Why})
+		moves = append(moves, Move{
+			Volume: s.Volume, Tier: s.Tier, Bytes: s.Bytes, From: from, To: s.Node, Job: key, Why: s.Why,
+		})
 		bytes += s.Bytes
 	}
 	for _, v := range out.Jobs {
@@ -75,7 +77,8 @@ func movesElsewhere(in *Input, row *messages.VolumeRow, leaves string) bool {
 	holds, hosts := false, make(map[string]bool)
 	for _, m := range row.Members {
 		holds = holds || m.Node == leaves
-		if i := slices.IndexFunc(in.Workers, func(w Worker) bool { return w.Node == m.Node }); i >= 0 && canHold(&in.Workers[i]) {
+		if i := slices.IndexFunc(in.Workers, func(w Worker) bool { return w.Node == m.Node }); i >= 0 &&
+			canHold(&in.Workers[i]) {
 			hosts[hostOf(&in.Workers[i])] = true
 		}
 	}
@@ -92,5 +95,7 @@ func withTrialJob(jobs []*messages.JobRow, key JobKey) []*messages.JobRow {
 	for _, j := range jobs {
 		id = max(id, j.Id+1)
 	}
-	return append(out, &messages.JobRow{Id: id, Kind: key.Kind, Subject: key.Subject, Tier: key.Tier, State: messages.JobState_RUNNING})
+	return append(out, &messages.JobRow{
+		Id: id, Kind: key.Kind, Subject: key.Subject, Tier: key.Tier, State: messages.JobState_RUNNING,
+	})
 }

@@ -30,7 +30,8 @@ func keyOf(j *messages.JobRow) JobKey { return JobKey{Kind: j.Kind, Subject: j.S
 // isPlanned reports whether this package plans jobs of a kind.
 func isPlanned(k messages.JobKind) bool {
 	switch k {
-	case messages.JobKind_REPAIR, messages.JobKind_EVACUATION, messages.JobKind_DRAIN, messages.JobKind_REBALANCE, messages.JobKind_ADAPT:
+	case messages.JobKind_REPAIR, messages.JobKind_EVACUATION, messages.JobKind_DRAIN, messages.JobKind_REBALANCE,
+		messages.JobKind_ADAPT:
 		return true
 	}
 	return false

@@ -40,8 +40,8 @@ type planner struct {
 	hosts   int                // of the workers that can hold copies
 	free    map[string]float64 // free bytes of each worker when all copies under way and planned are done
 	jobs    jobs
-	// coming counts the copies that each worker receives, and total all of them. Both include copies that wait for their
-	// turn.
+	// coming counts the copies that each worker receives, and total all of them. Both include copies that wait for
+	// their turn.
 	coming                 map[string]int
 	total                  int
 	ahead                  int // how many moves of a rebalance are planned ahead
@@ -52,7 +52,10 @@ type planner struct {
 }
 
 func newPlanner(in Input) *planner {
-	p := &planner{in: in, workers: make(map[string]*Worker, len(in.Workers)), free: make(map[string]float64), coming: make(map[string]int)}
+	p := &planner{
+		in: in, workers: make(map[string]*Worker, len(in.Workers)), free: make(map[string]float64),
+		coming: make(map[string]int),
+	}
 	p.jobs = newJobs(in.Jobs)
 	hosts := make(map[string]bool)
 	for i := range in.Workers {

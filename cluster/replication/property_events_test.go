@@ -99,7 +99,8 @@ func (w *world) calm() {
 		}
 	}
 	clear(w.rotten)
-	w.jobs = slices.DeleteFunc(w.jobs, func(j *messages.JobRow) bool { return j.State == messages.JobState_CANCELLED }) // long ago
+	// long ago
+	w.jobs = slices.DeleteFunc(w.jobs, func(j *messages.JobRow) bool { return j.State == messages.JobState_CANCELLED })
 	for _, j := range w.jobs {
 		if j.State == messages.JobState_PAUSED {
 			j.State = messages.JobState_RUNNING

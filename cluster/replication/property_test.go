@@ -38,14 +38,16 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), index: 100, failed: make(map[replication.Copy]string)}
 	w.rotten, w.sound = make(map[replication.Copy]bool), make(map[replication.Copy]bool)
 	for n := range 2 + w.r.IntN(7) {
-		w.workers = append(w.workers, worker(fmt.Sprintf("w%d", n), free(uint64(450+w.r.IntN(550))*gib), at(fmt.Sprint(w.r.IntN(3))), func(x *replication.Worker) {
-			if w.r.IntN(4) == 0 {
-				x.Host = fmt.Sprint("h", w.r.IntN(3))
-			}
-			if w.r.IntN(3) == 0 {
-				x.DiskType = "hdd"
-			}
-		}))
+		w.workers = append(w.workers,
+			worker(fmt.Sprintf("w%d", n), free(uint64(450+w.r.IntN(550))*gib), at(fmt.Sprint(w.r.IntN(3))),
+				func(x *replication.Worker) {
+					if w.r.IntN(4) == 0 {
+						x.Host = fmt.Sprint("h", w.r.IntN(3))
+					}
+					if w.r.IntN(3) == 0 {
+						x.DiskType = "hdd"
+					}
+				}))
 	}
 	for id := range uint64(1 + w.r.IntN(20)) {
 		row := volume(id+1, "", tierOf(uint32(1+w.r.IntN(3))), length(uint64(1+w.r.IntN(20))*gib))
@@ -97,7 +99,10 @@ func (w *world) round(all bool) bool {
 	for _, v := range out.Jobs {
 		if v.ID == 0 {
 			busy = true
-			w.jobs = append(w.jobs, &messages.JobRow{Id: w.next(), Kind: v.Key.Kind, Subject: v.Key.Subject, Tier: v.Key.Tier, State: messages.JobState_RUNNING})
+			w.jobs = append(w.jobs, &messages.JobRow{
+				Id: w.next(), Kind: v.Key.Kind, Subject: v.Key.Subject, Tier: v.Key.Tier,
+				State: messages.JobState_RUNNING,
+			})
 		}
 	}
 	for _, id := range out.Done {
@@ -176,7 +181,9 @@ func (w *world) apply(s replication.Step) {
 
 // source reports whether a member can be made from another one.
 func (w *world) source(row *messages.VolumeRow, m *member) bool {
-	return slices.ContainsFunc(row.Members, func(o *member) bool { return o != m && w.intact(row, o) && w.here(o.Node) })
+	return slices.ContainsFunc(row.Members, func(o *member) bool {
+		return o != m && w.intact(row, o) && w.here(o.Node)
+	})
 }
 
 func (w *world) intact(row *messages.VolumeRow, m *member) bool {

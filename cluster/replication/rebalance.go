@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// defaultSpread is the difference between the used shares of the fullest and the emptiest worker that starts a rebalance.
+	// defaultSpread is the difference between the used shares of the fullest and the emptiest worker that starts a
+	// rebalance.
 	defaultSpread = 0.10
 	// maxMoves limits the moves that are planned ahead, so that a plan is quick. maxDryMoves does so for a dry run.
 	maxMoves, maxDryMoves = 500, 10_000
@@ -49,18 +50,22 @@ func WantsRebalance(in Input) (bool, string) {
 	if _, helps := p.nextMove(newHolders(p.volumes)); !helps {
 		return false, ""
 	}
-	return true, fmt.Sprintf("worker %s is %.0f%% full, worker %s %.0f%%", full, 100*p.used(full), empty, 100*p.used(empty))
+	return true, fmt.Sprintf("worker %s is %.0f%% full, worker %s %.0f%%", full, 100*p.used(full), empty,
+		100*p.used(empty))
 }
 
 // balanced returns the workers between which volumes may be moved, the fullest first.
 func (p *planner) balanced() (nodes []string) {
 	for _, node := range p.nodes {
 		w := p.workers[node]
-		if w.State == messages.WorkerState_HEALTHY && !w.Draining && w.Reached && w.Known && w.Suspect == "" && w.Slow == "" && w.Total > 0 {
+		if w.State == messages.WorkerState_HEALTHY && !w.Draining && w.Reached && w.Known && w.Suspect == "" &&
+			w.Slow == "" && w.Total > 0 {
 			nodes = append(nodes, node)
 		}
 	}
-	slices.SortFunc(nodes, func(a, b string) int { return cmp.Or(cmp.Compare(p.used(b), p.used(a)), strings.Compare(a, b)) })
+	slices.SortFunc(nodes, func(a, b string) int {
+		return cmp.Or(cmp.Compare(p.used(b), p.used(a)), strings.Compare(a, b))
+	})
 	return nodes
 }
 
@@ -84,7 +89,8 @@ func (p *planner) rebalance() {
 	p.in.PerWorker, p.in.Total = perWorker, total
 	for _, m := range moves {
 		p.noteWork(rebalanceKey, j.Cause, m.v.row.Id, m.v.row.SealedEnd)
-		if p.brakeHolds(rebalanceKey) || !p.runs(rebalanceKey) || !p.room(m.to) || p.workers[m.from].Outdated || p.workers[m.to].Outdated {
+		if p.brakeHolds(rebalanceKey) || !p.runs(rebalanceKey) || !p.room(m.to) || p.workers[m.from].Outdated ||
+			p.workers[m.to].Outdated {
 			continue
 		}
 		p.reserve(m.to)

@@ -13,7 +13,8 @@ import (
 
 // fullAndEmpty: a and b are full, c and d are empty, and 40 volumes of 10 GiB lie on a and b.
 func fullAndEmpty(change ...func(*replication.Worker)) replication.Input {
-	i := input(workers(worker("a", free(500*gib)), worker("b", free(500*gib)), worker("c", append(change, free(950*gib))...), worker("d", append(change, free(950*gib))...)))
+	i := input(workers(worker("a", free(500*gib)), worker("b", free(500*gib)),
+		worker("c", append(change, free(950*gib))...), worker("d", append(change, free(950*gib))...)))
 	for id := range uint64(40) {
 		i.Rows = append(i.Rows, volume(id+1, "a b", length(10*gib)))
 	}
@@ -48,14 +49,19 @@ func TestPlan_AMoveEndsWithTheCopyOnTheFullWorker(t *testing.T) {
 	job := jobsOf(running(90, rebalance, ""))
 	i.Rows = i.Rows[:1]
 	tell(t, []story{
-		{name: "the new copy is made", workers: i.Workers, rows: rows(volume(1, "a b c?", by("c", 90))), jobs: job, steps: []string{"settle 1 c for REBALANCE"}, views: []string{"REBALANCE"}},
-		{name: "the old one goes", workers: i.Workers, rows: rows(volume(1, "a b c", by("c", 90))), jobs: job, change: sound("c"), steps: []string{"remove 1 a for REBALANCE"}, views: []string{"REBALANCE"}},
-		{name: "never the one that was brought", workers: workers(worker("a"), worker("b"), worker("c", free(gib))), rows: rows(volume(1, "a b c", by("c", 90))), jobs: job, change: sound("c"),
+		{name: "the new copy is made", workers: i.Workers, rows: rows(volume(1, "a b c?", by("c", 90))), jobs: job,
+			steps: []string{"settle 1 c for REBALANCE"}, views: []string{"REBALANCE"}},
+		{name: "the old one goes", workers: i.Workers, rows: rows(volume(1, "a b c", by("c", 90))), jobs: job,
+			change: sound("c"), steps: []string{"remove 1 a for REBALANCE"}, views: []string{"REBALANCE"}},
+		{name: "never the one that was brought", workers: workers(worker("a"), worker("b"), worker("c", free(gib))),
+			rows: rows(volume(1, "a b c", by("c", 90))), jobs: job, change: sound("c"),
 			steps: []string{"remove 1 a for REBALANCE"}, views: []string{"REBALANCE"}},
-		{name: "of two that were brought the newer stays", workers: workers(worker("a"), worker("b"), worker("c", free(gib))),
-			rows: rows(volume(1, "c a b", by("a", 90), by("b", 90), by("c", 90))), jobs: job, change: sound("b"), steps: []string{"remove 1 c for REBALANCE"}, views: []string{"REBALANCE"}},
-		{name: "cancelled: what is not finished goes", workers: i.Workers, rows: rows(volume(1, "a b c?", by("c", 90))), jobs: jobsOf(jobIn(90, rebalance, "", messages.JobState_CANCELLED)),
-			steps: []string{"remove 1 c"}},
+		{name: "of two that were brought the newer stays",
+			workers: workers(worker("a"), worker("b"), worker("c", free(gib))),
+			rows:    rows(volume(1, "c a b", by("a", 90), by("b", 90), by("c", 90))), jobs: job, change: sound("b"),
+			steps: []string{"remove 1 c for REBALANCE"}, views: []string{"REBALANCE"}},
+		{name: "cancelled: what is not finished goes", workers: i.Workers, rows: rows(volume(1, "a b c?", by("c", 90))),
+			jobs: jobsOf(jobIn(90, rebalance, "", messages.JobState_CANCELLED)), steps: []string{"remove 1 c"}},
 		{name: "even: done", workers: abcd(), rows: rows(volume(1, "a b")), jobs: job, done: []uint64{90}},
 	})
 }
@@ -74,13 +80,21 @@ func TestPlan_MovesOnlyWhatHelps(t *testing.T) {
 		want    []string
 	}{
 		{"to the emptier", workers(worker("a", full), worker("b", free(900*gib))), one(tierOf(3)), moved},
-		{"not what is so large that the other would be the full one", workers(worker("a", full), worker("b", free(900*gib))), one(tierOf(3), length(850*gib)), stays},
-		{"not from a flash disk to one that turns, unless it is rebuildable", workers(ssd, hdd), one(func(r *messages.VolumeRow) { r.Tier = 1 }), stays},
+		{"not what is so large that the other would be the full one",
+			workers(worker("a", full), worker("b", free(900*gib))), one(tierOf(3), length(850*gib)), stays},
+		{"not from a flash disk to one that turns, unless it is rebuildable", workers(ssd, hdd),
+			one(func(r *messages.VolumeRow) { r.Tier = 1 }), stays},
 		{"rebuildable", workers(ssd, hdd), one(tierOf(3)), moved},
-		{"not onto the host of another copy", workers(worker("a", full), worker("c", on("h"), free(900*gib)), worker("b", on("h"), free(900*gib))), rows(volume(1, "a c")), stays},
-		{"not into the rack of another copy", workers(worker("a", full, at("x")), worker("c", at("y"), free(900*gib)), worker("b", at("y"), free(900*gib))), rows(volume(1, "a c")), stays},
-		{"not to a worker that is not well", workers(worker("a", full), worker("b", free(900*gib), in(degraded))), one(tierOf(3)), stays},
-		{"not what is being copied", workers(worker("a", full), worker("b", free(900*gib)), worker("c")), rows(volume(1, "a c?")), []string{"settle 1 c"}},
+		{"not onto the host of another copy",
+			workers(worker("a", full), worker("c", on("h"), free(900*gib)), worker("b", on("h"), free(900*gib))),
+			rows(volume(1, "a c")), stays},
+		{"not into the rack of another copy",
+			workers(worker("a", full, at("x")), worker("c", at("y"), free(900*gib)),
+				worker("b", at("y"), free(900*gib))), rows(volume(1, "a c")), stays},
+		{"not to a worker that is not well", workers(worker("a", full), worker("b", free(900*gib), in(degraded))),
+			one(tierOf(3)), stays},
+		{"not what is being copied", workers(worker("a", full), worker("b", free(900*gib)), worker("c")),
+			rows(volume(1, "a c?")), []string{"settle 1 c"}},
 		{"not for a small difference", workers(worker("a"), worker("b", free(540*gib))), one(tierOf(3)), stays},
 	} {
 		i := input(c.workers, c.rows...)
@@ -106,7 +120,8 @@ func TestWantsRebalance_WhenTheFullestAndTheEmptiestAreFarApart(t *testing.T) {
 		{"nobody asked", fullAndEmpty(), false},
 		{"close together", auto(input(abcd(), volume(1, "a b"))), false},
 		{"the emptier ones get nothing", auto(fullAndEmpty(drained)), false},
-		{"nothing can be moved", auto(input(workers(worker("a", free(gib)), worker("b")), volume(1, "b", tierOf(3)))), false},
+		{"nothing can be moved",
+			auto(input(workers(worker("a", free(gib)), worker("b")), volume(1, "b", tierOf(3)))), false},
 		{"it runs already", func() replication.Input {
 			i := auto(fullAndEmpty())
 			i.Jobs = jobsOf(running(90, rebalance, ""))
@@ -148,7 +163,10 @@ func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	moves, bytes, blockers = replication.DryRun(i, drain, "a")
 	assert.NotEmpty(t, blockers)
 	require.Len(t, moves, 1, "what is open is counted too")
-	assert.Equal(t, replication.Move{Volume: 99, Tier: 2, Bytes: gib, From: "a", Job: replication.JobKey{Kind: drain, Subject: "a"}, Why: moves[0].Why}, moves[0])
+	assert.Equal(t, replication.Move{
+		Volume: 99, Tier: 2, Bytes: gib, From: "a", Job: replication.JobKey{Kind: drain, Subject: "a"},
+		Why: moves[0].Why,
+	}, moves[0])
 	assert.EqualValues(t, gib, bytes)
 	i.Rows[len(i.Rows)-1].Members = volume(98, "a? b?").Members
 	moves, _, blockers = replication.DryRun(i, drain, "a")

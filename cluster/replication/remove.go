@@ -57,8 +57,9 @@ func (p *planner) removeLeaving(v *volume) bool {
 		if p.canGiveUp(v, m) {
 			return p.giveUp(v, m, r.key, r.cause)
 		}
-		p.block(r.key, fmt.Sprintf("volume %d has %d intact copies elsewhere, %d are needed before this one is given up",
-			v.row.Id, len(v.sources(m.Node)), p.needed(v, m)))
+		p.block(r.key,
+			fmt.Sprintf("volume %d has %d intact copies elsewhere, %d are needed before this one is given up",
+				v.row.Id, len(v.sources(m.Node)), p.needed(v, m)))
 	}
 	return false
 }

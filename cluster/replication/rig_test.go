@@ -27,7 +27,8 @@ const (
 // worker is healthy, half full, on a host of its own.
 func worker(node string, change ...func(*replication.Worker)) replication.Worker {
 	w := replication.Worker{Worker: placement.Worker{
-		Node: node, State: healthy, Reached: true, Known: true, Writable: 500 * gib, Free: 500 * gib, Total: 1000 * gib, DiskType: "ssd", IOLoad: 0,
+		Node: node, State: healthy, Reached: true, Known: true, Writable: 500 * gib, Free: 500 * gib, Total: 1000 * gib,
+		DiskType: "ssd", IOLoad: 0,
 	}}
 	for _, f := range change {
 		f(&w)
@@ -59,11 +60,15 @@ func on(host string) func(*replication.Worker) {
 // damaged.
 func volume(id uint64, members string, change ...func(*messages.VolumeRow)) *messages.VolumeRow {
 	row := &messages.VolumeRow{
-		Id: id, Tier: 2, State: messages.VolumeState_SEALED, Generation: 1, CommittedEnd: gib, SealedEnd: gib, LiveBytes: gib, Digest: []byte{1},
+		Id: id, Tier: 2, State: messages.VolumeState_SEALED, Generation: 1, CommittedEnd: gib, SealedEnd: gib,
+		LiveBytes: gib, Digest: []byte{1},
 	}
 	for node := range strings.FieldsSeq(members) {
 		name := strings.TrimRight(node, "?!")
-		row.Members = append(row.Members, &member{Node: name, Verified: name == node, Damaged: strings.HasSuffix(node, "!"), ReplicaGen: uint64(len(row.Members) + 1)})
+		row.Members = append(row.Members, &member{
+			Node: name, Verified: name == node, Damaged: strings.HasSuffix(node, "!"),
+			ReplicaGen: uint64(len(row.Members) + 1),
+		})
 	}
 	for _, f := range change {
 		f(row)

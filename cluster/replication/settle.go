@@ -43,7 +43,8 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	at := Copy{v.row.Id, m.Node}
 	if reason, failed := p.in.Failed[at]; failed {
 		if quarantine != nil {
-			quarantine.Quarantined = append(quarantine.Quarantined, &messages.JobQuarantine{Volume: v.row.Id, Reason: m.Node + ": " + reason})
+			quarantine.Quarantined = append(quarantine.Quarantined,
+				&messages.JobQuarantine{Volume: v.row.Id, Reason: m.Node + ": " + reason})
 		}
 		return
 	}

@@ -32,11 +32,14 @@ func TestStandingOf_TellsAVolumeThatNobodyCanReadNowFromOneThatNobodyEverWill(t 
 		{"a part was lost, the rest is away", volume(1, "away", gap), replication.Standing{Stranded: true, Lost: true}},
 		{"it grows: nobody has checked it", volume(1, "here?", open), replication.Standing{}},
 		{"it grew where nobody answers now", volume(1, "away? gone?", open), stranded},
-		{"nothing was written to it yet", volume(1, "away?", open, func(r *messages.VolumeRow) { r.CommittedEnd = 0 }), replication.Standing{}},
+		{"nothing was written to it yet", volume(1, "away?", open, func(r *messages.VolumeRow) { r.CommittedEnd = 0 }),
+			replication.Standing{}},
 		{"a part was lost, and it grows", volume(1, "here?", open, gap), lost},
 		{"nothing names what was in it", volume(1, "away", emptied), replication.Standing{}},
 	} {
-		states := map[string]messages.WorkerState{"here": healthy, "ill": degraded, "away": unreachable, "gone": decommissioned}
+		states := map[string]messages.WorkerState{
+			"here": healthy, "ill": degraded, "away": unreachable, "gone": decommissioned,
+		}
 		got := replication.StandingOf(c.row, func(node string) messages.WorkerState { return states[node] })
 		assert.Equal(t, c.want, got, c.what)
 	}

@@ -11,8 +11,8 @@ type Worker struct {
 	placement.Worker
 	// ChangedAt is the log index of its newest transition (WorkerRow.transitions); 0: none.
 	ChangedAt uint64
-	// Outdated is true if the free space was reported before the newest change of the worker's copies. A rebalance waits
-	// for a newer report. Otherwise it would move too much, and then back again.
+	// Outdated is true if the free space was reported before the newest change of the worker's copies. A rebalance
+	// waits for a newer report. Otherwise it would move too much, and then back again.
 	Outdated bool
 }
 

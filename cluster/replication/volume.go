@@ -14,8 +14,8 @@ import (
 type volume struct {
 	row  *messages.VolumeRow
 	tier model.Tier
-	// Numbers of copies: byTier is what the tier wants, target what this volume should have, and wanted as much of target
-	// as there are hosts.
+	// Numbers of copies: byTier is what the tier wants, target what this volume should have, and wanted as much of
+	// target as there are hosts.
 	byTier, target, wanted int
 	good                   []*messages.VolumeMember // verified, on a present worker that stays
 	leaving                []*messages.VolumeMember // on a present worker that is being drained
@@ -23,7 +23,8 @@ type volume struct {
 	away                   []*messages.VolumeMember // on a worker that may come back
 	gone                   []*messages.VolumeMember // on a worker that is decommissioned or has left
 	added                  string                   // node of the copy that this plan adds
-	removed                string                   // node of the copy that this plan gives up, now or when another copy was read
+	// node of the copy that this plan gives up, now or when another copy was read
+	removed string
 }
 
 // present reports whether a worker answers, or did so a moment ago.

@@ -9,7 +9,10 @@ import (
 
 // PeerOf returns where a worker is, as its row has it.
 func PeerOf(node string, row *messages.WorkerRow) *messages.Peer {
-	return &messages.Peer{Node: node, Address: row.Address, Incarnation: row.Incarnation, RaftId: row.RaftId, ChangedAt: max(row.ChangedAt, row.RegisteredAt)}
+	return &messages.Peer{
+		Node: node, Address: row.Address, Incarnation: row.Incarnation, RaftId: row.RaftId,
+		ChangedAt: max(row.ChangedAt, row.RegisteredAt),
+	}
 }
 
 // Roster holds one entry for each peer whose address is in the log. The zero value is empty.

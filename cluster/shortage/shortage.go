@@ -61,12 +61,14 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay int) (out []*messages.Warning) {
 	if least := tier.MinCopies(cluster.Tiers, t, stay); hosts < least {
 		out = append(out, warning.WritesBlocked.Newf(
-			"writes of the %s tier wait: each needs %s on hosts of their own before it is acknowledged, and there are workers on %d; "+
+			"writes of the %s tier wait: each needs %s on hosts of their own before it is acknowledged, "+
+				"and there are workers on %d; "+
 				"add workers, or lower min_copies of tier %d", t.Name(), counted(least, "copy", "copies"), hosts, t))
 	}
 	if wanted := tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor)); hosts < wanted {
 		out = append(out, warning.TooFewHosts.Newf(
-			"the %s tier asks for %s on hosts of their own, and there are workers on %d: files have no more than that; "+
+			"the %s tier asks for %s on hosts of their own, and there are workers on %d: "+
+				"files have no more than that; "+
 				"add workers, or lower copies of tier %d", t.Name(), counted(wanted, "copy", "copies"), hosts, t))
 	}
 	return out

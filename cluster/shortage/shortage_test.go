@@ -34,7 +34,9 @@ func workers(text string) (nodes []string, rows []*messages.WorkerRow) {
 }
 
 func cluster(level license.Level, change func(*messages.ClusterRow)) *messages.ClusterRow {
-	c := &messages.ClusterRow{ReplicationFactor: 2, Failover: true, Tiers: []*messages.TierRow{{Tier: 1}, {Tier: 2}, {Tier: 3}}}
+	c := &messages.ClusterRow{
+		ReplicationFactor: 2, Failover: true, Tiers: []*messages.TierRow{{Tier: 1}, {Tier: 2}, {Tier: 3}},
+	}
 	if level != license.Free {
 		c.License = &messages.LicenseRow{Id: "l", Level: string(level), ExpiresUnixMs: 1}
 	}
@@ -45,7 +47,8 @@ func cluster(level license.Level, change func(*messages.ClusterRow)) *messages.C
 }
 
 func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
-	const failover, tier1, tier2, waits1 = "no other node takes over", "the critical tier asks for", "the important tier asks for", "writes of the critical tier wait"
+	const failover, tier1, tier2, waits1 = "no other node takes over", "the critical tier asks for",
+		"the important tier asks for", "writes of the critical tier wait"
 	set := func(tier, copies, least uint32) func(*messages.ClusterRow) {
 		return func(c *messages.ClusterRow) { c.Tiers[tier-1].Copies, c.Tiers[tier-1].MinCopies = copies, least }
 	}
@@ -63,16 +66,20 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 		{"one has left", license.Enterprise, nil, "a@1 b@2 c@3!", []string{tier1, failover}},
 		{"one was evacuated", license.Enterprise, nil, "a@1 b@2 c@3~", []string{tier1, failover}},
 		{"a fourth takes its place", license.Enterprise, nil, "a@1 b@2 c@3! d@4", nil},
-		{"one alone: nothing else is to be expected of failover", license.Enterprise, nil, "a@1", []string{tier1, tier2}},
+		{"one alone: nothing else is to be expected of failover", license.Enterprise, nil, "a@1",
+			[]string{tier1, tier2}},
 		{"the free licence has one copy and no failover", license.Free, nil, "a@1", nil},
-		{"the founder wanted no failover", license.Enterprise, func(c *messages.ClusterRow) { c.Failover = false }, "a@1 b@2", []string{tier1}},
+		{"the founder wanted no failover", license.Enterprise, func(c *messages.ClusterRow) { c.Failover = false },
+			"a@1 b@2", []string{tier1}},
 		{"more copies than hosts", license.Enterprise, set(2, 5, 0), "a@1 b@2 c@3", []string{tier2}},
-		{"more copies before the answer than hosts", license.Enterprise, set(1, 4, 4), "a@1 b@2 c@3", []string{waits1, tier1}},
+		{"more copies before the answer than hosts", license.Enterprise, set(1, 4, 4), "a@1 b@2 c@3",
+			[]string{waits1, tier1}},
 		{"fewer copies", license.Enterprise, set(1, 2, 0), "a@1 b@2", []string{failover}},
 	} {
 		nodes, rows := workers(c.workers)
 		got := warning.Texts(shortage.Of(cluster(c.level, c.change), nodes, rows))
-		assert.Equal(t, slices.Contains(c.want, waits1), shortage.Waits(cluster(c.level, c.change), nodes, rows), c.what)
+		assert.Equal(t, slices.Contains(c.want, waits1),
+			shortage.Waits(cluster(c.level, c.change), nodes, rows), c.what)
 		require.Len(t, got, len(c.want), "%s: %q", c.what, got)
 		for i := range got {
 			assert.True(t, strings.HasPrefix(got[i], c.want[i]), "%s: %q", c.what, got[i])
@@ -84,7 +91,8 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 func TestOf_SaysHowManyThereAreAndWhatToDo(t *testing.T) {
 	nodes, rows := workers("a@1 b@2 c@2")
 	assert.Equal(t, []string{
-		"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2: files have no more than that; add workers, or lower copies of tier 1",
+		"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2: " +
+			"files have no more than that; add workers, or lower copies of tier 1",
 	}, warning.Texts(shortage.Of(cluster(license.Enterprise, nil), nodes, rows)))
 }
 

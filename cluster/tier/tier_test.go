@@ -51,7 +51,9 @@ func TestTable_TheLongestPatternWinsInAnyOrderOfRows(t *testing.T) {
 }
 
 func TestTable_OfEqualPatternsTheMoreValuableTierWins(t *testing.T) {
-	table := tier.NewTable([]*messages.TierRow{{Tier: 3, Prefixes: []string{"/a/"}}, {Tier: 2, Prefixes: []string{"/a/"}}})
+	table := tier.NewTable([]*messages.TierRow{
+		{Tier: 3, Prefixes: []string{"/a/"}}, {Tier: 2, Prefixes: []string{"/a/"}},
+	})
 	assert.Equal(t, model.TierImportant, table.For("/a/x"))
 }
 
@@ -89,7 +91,8 @@ func TestTable_SaysWhichPatternDecided(t *testing.T) {
 	}{
 		{"/cache/a", "the path begins with /cache/", model.TierRebuildable},
 		{"/cache/a.emm", "the path ends in .emm", model.TierCritical},
-		{"/elsewhere/a", "no prefix or suffix of the table matches; such a path is critical, to be safe", model.TierCritical},
+		{"/elsewhere/a", "no prefix or suffix of the table matches; such a path is critical, to be safe",
+			model.TierCritical},
 	} {
 		got, reason := table.Why(c.path)
 		assert.Equal(t, c.tier, got, c.path)
@@ -108,7 +111,8 @@ func TestWanted_TheRowOfATierComesBeforeTheReplicationFactor(t *testing.T) {
 
 func TestMinCopies_IsWhatTheTierSaysElseTwoOfTheCritical(t *testing.T) {
 	rows := []*messages.TierRow{{Tier: 1, MinCopies: 4}, {Tier: 2}}
-	assert.Equal(t, 4, tier.MinCopies(rows, model.TierCritical, 3), "asked for, though there are fewer workers: writes wait for more")
+	assert.Equal(t, 4, tier.MinCopies(rows, model.TierCritical, 3),
+		"asked for, though there are fewer workers: writes wait for more")
 	assert.Equal(t, 1, tier.MinCopies(rows, model.TierImportant, 3))
 	assert.Equal(t, 2, tier.MinCopies(nil, model.TierCritical, 3))
 	assert.Equal(t, 1, tier.MinCopies(nil, model.TierCritical, 1))

@@ -30,7 +30,8 @@ func TestCommands_WhatIsNewerThanVersionOneSaysSo(t *testing.T) {
 		case first[name]:
 			assert.LessOrEqual(t, version, uint32(1), "%s has been there from the beginning", name)
 		case version < 2 && !carried:
-			assert.Fail(t, "nodes of version 1 do not know "+name, "mark it with (since), or (value_since), see docs/howto/log-command.md")
+			assert.Fail(t, "nodes of version 1 do not know "+name,
+				"mark it with (since), or (value_since), see docs/howto/log-command.md")
 		case version > Newest:
 			assert.Fail(t, name+" belongs to a version that Newest does not reach")
 		}

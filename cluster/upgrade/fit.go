@@ -32,7 +32,8 @@ func Fit(cmd *messages.Command, version uint32) (*messages.Command, error) {
 	}
 	if f.needs != 0 {
 		return nil, model.Errorf(model.CodeConflict, "upgrade",
-			"this needs cluster version %d (%s), and the cluster works as version %d until all of its nodes run a program that knows the newer one",
+			"this needs cluster version %d (%s), and the cluster works as version %d until all of its nodes run a "+
+				"program that knows the newer one",
 			f.needs, f.name, version)
 	}
 	return cmd, nil
@@ -50,7 +51,8 @@ func AsSeenBy(cmd *messages.Command, version uint32) *messages.Command {
 func since(d protoreflect.Descriptor) (version uint32, optional bool) {
 	switch options := d.Options(); d.(type) {
 	case protoreflect.FieldDescriptor:
-		return proto.GetExtension(options, messages.E_Since).(uint32), proto.GetExtension(options, messages.E_OptionalBefore).(bool)
+		return proto.GetExtension(options, messages.E_Since).(uint32), proto.GetExtension(options,
+			messages.E_OptionalBefore).(bool)
 	case protoreflect.EnumValueDescriptor:
 		return proto.GetExtension(options, messages.E_ValueSince).(uint32), false
 	}

@@ -54,10 +54,12 @@ func (s Stand) Notice(settings *messages.Settings) *messages.Warning {
 			nodes += fmt.Sprintf(" and %d more", more)
 		}
 		return warning.UpgradeUnderWay.Newf(
-			"the cluster is being upgraded: it works as version %d until %s runs the newer program too, or is removed from the cluster", s.Version, nodes)
+			"the cluster is being upgraded: it works as version %d until %s runs the newer program too, "+
+				"or is removed from the cluster", s.Version, nodes)
 	case settings.GetHoldVersion():
 		return warning.UpgradeHeld.Newf(
-			"all nodes are upgraded, and the cluster keeps version %d because upgrade.hold is set: a node can still go back to the older program. "+
+			"all nodes are upgraded, and the cluster keeps version %d because upgrade.hold is set: "+
+				"a node can still go back to the older program. "+
 				"'tiercel config set upgrade.hold=false' completes the upgrade", s.Version)
 	}
 	return nil

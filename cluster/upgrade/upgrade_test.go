@@ -13,7 +13,9 @@ import (
 
 func copyOnto(source string) *messages.Command {
 	return &messages.Command{Session: 7, Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
-		File:    &messages.FileAttributes{Path: "/b", Conditions: &messages.Conditions{MustExist: true, Source: source, SourceVersion: 9}},
+		File: &messages.FileAttributes{
+			Path: "/b", Conditions: &messages.Conditions{MustExist: true, Source: source, SourceVersion: 9},
+		},
 		Extents: []*messages.Extent{{Volume: 3}},
 	}}}
 }
@@ -53,7 +55,9 @@ func TestFit_RefusesWhatAnOlderClusterCannotFollow(t *testing.T) {
 }
 
 func TestAsSeenBy_AnOlderProgramFindsNoKind(t *testing.T) {
-	raise := &messages.Command{Session: 4, Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: 2}}}
+	raise := &messages.Command{
+		Session: 4, Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: 2}},
+	}
 	seen := AsSeenBy(raise, 1)
 	assert.Nil(t, seen.Kind)
 	assert.EqualValues(t, 4, seen.Session)
@@ -82,7 +86,9 @@ func TestStand_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 	assert.Contains(t, Of(cluster, nodes, rows(1, Newest, 1)).Notice(nil).GetText(), "until a, c runs")
 	assert.Contains(t, all.Notice(&messages.Settings{HoldVersion: true}).GetText(), "upgrade.hold=false")
 	assert.Empty(t, all.Notice(nil))
-	assert.Empty(t, Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes, rows(Newest, Newest, Newest)).Notice(&messages.Settings{HoldVersion: true}))
+	assert.Empty(t,
+		Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes,
+			rows(Newest, Newest, Newest)).Notice(&messages.Settings{HoldVersion: true}))
 	gone := rows(Newest, 1, Newest)
 	gone[1].State = messages.WorkerState_LEFT
 	assert.True(t, Of(cluster, nodes, gone).Due(nil))

@@ -35,8 +35,9 @@ func (p *planner) best(t model.Tier) (members []string, judged []placement.Judge
 		members, judged = p.pick(t, "", true)
 	}
 	if least := p.minCopies(t); len(members) < least {
-		return nil, judged, fmt.Sprintf("%d of %d workers can take new content, the %s tier needs %d on hosts of their own%s",
-			len(members), p.present, t.Name(), least, placement.Refusals(judged))
+		return nil, judged,
+			fmt.Sprintf("%d of %d workers can take new content, the %s tier needs %d on hosts of their own%s",
+				len(members), p.present, t.Name(), least, placement.Refusals(judged))
 	}
 	return members, judged, ""
 }
@@ -65,5 +66,7 @@ func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...strin
 		}
 		workers = append(workers, w)
 	}
-	return placement.Pick(placement.Request{Tier: t, Copies: p.wanted(t), First: lead, Preference: tier.Preference(p.in.Tiers, t)}, workers, p.in.Weights)
+	return placement.Pick(placement.Request{
+		Tier: t, Copies: p.wanted(t), First: lead, Preference: tier.Preference(p.in.Tiers, t),
+	}, workers, p.in.Weights)
 }

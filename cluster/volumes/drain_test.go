@@ -24,7 +24,10 @@ func of(t model.Tier, actions []volumes.Action) (out []volumes.Action) {
 
 // singleton is an open volume of tier 3 with its report.
 func singleton(id uint64, node string) (*messages.VolumeRow, *messages.VolumeReport) {
-	return &messages.VolumeRow{Id: id, Tier: 3, State: messages.VolumeState_OPEN, Generation: 1, Members: []*messages.VolumeMember{{Node: node}}},
+	return &messages.VolumeRow{
+			Id: id, Tier: 3, State: messages.VolumeState_OPEN, Generation: 1,
+			Members: []*messages.VolumeMember{{Node: node}},
+		},
 		&messages.VolumeReport{Volume: id, Tier: 3, Generation: 1, Writable: true}
 }
 
@@ -37,7 +40,8 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 		leaves := worker("n-1", oldReport)
 		change(&leaves)
 		in := volumes.Input{
-			Rows: []*messages.VolumeRow{old}, Workers: []volumes.Worker{leaves}, PerTier: 1, ReplicationFactor: 2, Weights: placement.DefaultWeights(),
+			Rows: []*messages.VolumeRow{old}, Workers: []volumes.Worker{leaves}, PerTier: 1, ReplicationFactor: 2,
+			Weights: placement.DefaultWeights(),
 		}
 		usable, actions, _ := volumes.Plan(in)
 		assert.Len(t, usable, 1, "%s: nobody else can take writes", cause)

@@ -204,7 +204,9 @@ func (p *planner) create(t model.Tier, lead string, best place) bool {
 
 func (p *planner) created(t model.Tier, members []string, judged []placement.Judgement) {
 	p.hold(members)
-	p.actions = append(p.actions, Action{Kind: Create, Tier: t, Members: members, Cause: placement.Decision(judged, p.wanted(t))})
+	p.actions = append(p.actions, Action{
+		Kind: Create, Tier: t, Members: members, Cause: placement.Decision(judged, p.wanted(t)),
+	})
 }
 
 // stay counts volumes that remain open, and adds the writable ones to p.usable.

@@ -66,7 +66,8 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 		}
 	}
 	usable, actions, _ := volumes.Plan(volumes.Input{
-		Rows: c.rows, Workers: c.workers, PerTier: 2, ReplicationFactor: 2, Weights: placement.DefaultWeights(), Tiers: c.tiers, Single: c.single, Opening: c.opening,
+		Rows: c.rows, Workers: c.workers, PerTier: 2, ReplicationFactor: 2, Weights: placement.DefaultWeights(),
+		Tiers: c.tiers, Single: c.single, Opening: c.opening,
 	})
 	return usable, actions
 }
@@ -75,7 +76,9 @@ func (c *cluster) apply(actions []volumes.Action) {
 	for _, a := range actions {
 		switch a.Kind {
 		case volumes.Create:
-			row := &messages.VolumeRow{Id: c.next, Tier: uint32(a.Tier), State: messages.VolumeState_OPEN, Generation: 1}
+			row := &messages.VolumeRow{
+				Id: c.next, Tier: uint32(a.Tier), State: messages.VolumeState_OPEN, Generation: 1,
+			}
 			for _, node := range a.Members {
 				row.Members = append(row.Members, &messages.VolumeMember{Node: node})
 			}
@@ -143,9 +146,11 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 	}{
 		{"a third worker: critical data gets its third copy", []string{"a ssd", "b ssd"}, joins("c ssd"),
 			1, []string{"a b c", "a b c", "a b c"}, volumes.CauseMoreCopies},
-		{"three workers join the first at once", []string{"a ssd"}, both(joins("b ssd"), joins("c ssd"), joins("d ssd")),
+		{"three workers join the first at once", []string{"a ssd"},
+			both(joins("b ssd"), joins("c ssd"), joins("d ssd")),
 			1, []string{"a b c", "a b d", "b c d", "b c d"}, "it has fewer copies than its tier needs"},
-		{"a fourth like the others: it gets volumes, and none is sealed", []string{"a ssd", "b ssd", "c ssd"}, joins("d ssd"),
+		{"a fourth like the others: it gets volumes, and none is sealed", []string{"a ssd", "b ssd", "c ssd"},
+			joins("d ssd"),
 			3, []string{"a", "b", "c", "d"}, ""},
 		{"a hard disk joins: rebuildable data goes there, all of it", []string{"a ssd", "b ssd"}, joins("c hdd"),
 			3, []string{"a", "c", "c"}, volumes.CauseHigherScore},
@@ -155,11 +160,14 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 			1, []string{"a b d", "a c d"}, volumes.CauseHigherScore},
 		{"an NVMe disk is no reason to leave an SSD", []string{"a ssd", "b ssd", "c ssd"}, joins("d nvme"),
 			1, []string{"a b c", "a b c", "a b c", "a b d"}, ""},
-		{"a worker in another datacenter: every volume has a copy there", []string{"a ssd 100% x", "b ssd 100% x", "c ssd 100% x"}, joins("d ssd 100% y"),
+		{"a worker in another datacenter: every volume has a copy there",
+			[]string{"a ssd 100% x", "b ssd 100% x", "c ssd 100% x"}, joins("d ssd 100% y"),
 			2, []string{"a d", "b d", "b d", "c d"}, volumes.CauseMoreDatacenters},
-		{"a worker in another rack: every volume has a copy there", []string{"a ssd 100% x/1", "b ssd 100% x/1", "c ssd 100% x/1"}, joins("d ssd 100% x/2"),
+		{"a worker in another rack: every volume has a copy there",
+			[]string{"a ssd 100% x/1", "b ssd 100% x/1", "c ssd 100% x/1"}, joins("d ssd 100% x/2"),
 			2, []string{"a d", "b d", "b d", "c d"}, volumes.CauseMoreRacks},
-		{"a worker in a rack that is there already: nothing moves", []string{"a ssd 100% x/1", "b ssd 100% x/2"}, joins("c ssd 100% x/1"),
+		{"a worker in a rack that is there already: nothing moves", []string{"a ssd 100% x/1", "b ssd 100% x/2"},
+			joins("c ssd 100% x/1"),
 			2, []string{"a b", "a b", "b c"}, ""},
 		{"a disk fills up: new data goes to the others", []string{"a ssd", "b ssd", "c ssd"}, free("a", 70),
 			3, []string{"b", "c"}, volumes.CauseHigherScore},
@@ -174,21 +182,27 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 				c.change("a", func(w *volumes.Worker) { w.IOLoad, w.Latency, w.HasLatency = 1, 1e9, true })
 			},
 			3, []string{"a", "b"}, ""},
-		{"the only hard disk is in every volume: one is in reserve on others", nil, both(joins("a hdd"), joins("b ssd"), joins("c ssd")),
+		{"the only hard disk is in every volume: one is in reserve on others", nil,
+			both(joins("a hdd"), joins("b ssd"), joins("c ssd")),
 			3, []string{"a", "a", "b"}, ""},
-		{"a tier asks for more copies", []string{"a ssd", "b ssd"}, func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 3, Copies: 2}} },
+		{"a tier asks for more copies", []string{"a ssd", "b ssd"},
+			func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 3, Copies: 2}} },
 			3, []string{"a b", "a b"}, volumes.CauseMoreCopies},
-		{"a tier asks for fewer copies", []string{"a ssd", "b ssd"}, func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 2, Copies: 1}} },
+		{"a tier asks for fewer copies", []string{"a ssd", "b ssd"},
+			func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 2, Copies: 1}} },
 			2, []string{"a", "b"}, volumes.CauseFewerCopies},
-		{"a tier asks for more than there are", []string{"a ssd", "b ssd"}, func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 2, Copies: 5}} },
+		{"a tier asks for more than there are", []string{"a ssd", "b ssd"},
+			func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 2, Copies: 5}} },
 			2, []string{"a b", "a b"}, ""},
-		{"a tier prefers hard disks", []string{"a ssd", "b hdd"}, func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 2, Copies: 1, DiskPreference: "hdd"}} },
+		{"a tier prefers hard disks", []string{"a ssd", "b hdd"},
+			func(c *cluster) { c.tiers = []*messages.TierRow{{Tier: 2, Copies: 1, DiskPreference: "hdd"}} },
 			2, []string{"a", "b", "b"}, volumes.CauseFewerCopies},
 		{"a slow disk, and two others for two copies: it is left", []string{"a ssd", "b ssd", "c ssd"}, slow("a"),
 			2, []string{"b c", "b c"}, volumes.CauseSlowDisk},
 		{"a slow disk, and two others for one copy: it is left", []string{"a ssd", "b ssd", "c ssd"}, slow("a"),
 			3, []string{"b", "c"}, volumes.CauseSlowDisk},
-		{"a slow disk, and two others for three copies: a slow copy is better than none", []string{"a ssd", "b ssd", "c ssd"}, slow("a"),
+		{"a slow disk, and two others for three copies: a slow copy is better than none",
+			[]string{"a ssd", "b ssd", "c ssd"}, slow("a"),
 			1, []string{"a b c", "a b c"}, volumes.CauseSlowDisk},
 		{"the only disk that suits the tier is slow", []string{"a hdd", "b ssd", "c ssd"}, slow("a"),
 			3, []string{"b", "c"}, volumes.CauseSlowDisk},
@@ -196,7 +210,8 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 			2, []string{"a b", "a b"}, volumes.CauseSlowDisk},
 		{"all disks are slow: nothing moves", []string{"a ssd", "b ssd"}, both(slow("a"), slow("b")),
 			2, []string{"a b", "a b"}, ""},
-		{"the licence ends: no copies are taken away", []string{"a ssd", "b ssd", "c ssd"}, func(c *cluster) { c.single = map[model.Tier]bool{1: true} },
+		{"the licence ends: no copies are taken away", []string{"a ssd", "b ssd", "c ssd"},
+			func(c *cluster) { c.single = map[model.Tier]bool{1: true} },
 			1, []string{"a b c", "a b c", "a b c"}, ""},
 		{"a worker is degraded: its volumes stay until it fails", []string{"a ssd", "b ssd"},
 			func(c *cluster) {
@@ -305,7 +320,8 @@ func TestPlan_ComesToRestAndStaysThere(t *testing.T) {
 	for seed := range uint64(400) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		random := func(i int) string {
-			return fmt.Sprintf("w%d %s %d%% dc%d/r%d", i, []string{"nvme", "ssd", "hdd"}[rng.IntN(3)], 10+rng.IntN(90), rng.IntN(2), rng.IntN(2))
+			return fmt.Sprintf("w%d %s %d%% dc%d/r%d", i, []string{"nvme", "ssd", "hdd"}[rng.IntN(3)], 10+rng.IntN(90),
+				rng.IntN(2), rng.IntN(2))
 		}
 		c, n := newCluster(), 1+rng.IntN(6)
 		for i := range n {
@@ -346,6 +362,7 @@ func TestPlan_ComesToRestAndStaysThere(t *testing.T) {
 			}
 			c.settle(t)
 		}
-		require.Empty(t, c.causes, "seed %d: volumes move to and fro for a few bytes that are written and deleted", seed)
+		require.Empty(t, c.causes,
+			"seed %d: volumes move to and fro for a few bytes that are written and deleted", seed)
 	}
 }

@@ -13,8 +13,12 @@ import (
 )
 
 // four workers that can take anything, and what of the tiers is not licensed.
-func unlicensed(rows []*messages.VolumeRow, single map[model.Tier]bool, reports map[string]*messages.VolumeReport) volumes.Input {
-	in := volumes.Input{Rows: rows, PerTier: 1, ReplicationFactor: 2, Single: single, Weights: placement.DefaultWeights()}
+func unlicensed(
+	rows []*messages.VolumeRow, single map[model.Tier]bool, reports map[string]*messages.VolumeReport,
+) volumes.Input {
+	in := volumes.Input{
+		Rows: rows, PerTier: 1, ReplicationFactor: 2, Single: single, Weights: placement.DefaultWeights(),
+	}
 	for _, node := range []string{"n-1", "n-2", "n-3", "n-4"} {
 		in.Workers = append(in.Workers, worker(node, reports[node]))
 	}
@@ -34,7 +38,8 @@ func TestPlan_AVolumeOfATierThatIsNotLicensedHasOneCopy(t *testing.T) {
 	}
 	assert.Equal(t, map[model.Tier]int{1: 3, 2: 2, 3: 1}, copies(nil))
 	assert.Equal(t, map[model.Tier]int{1: 1, 2: 2, 3: 1}, copies(map[model.Tier]bool{1: true}), "standard")
-	assert.Equal(t, map[model.Tier]int{1: 1, 2: 1, 3: 1}, copies(map[model.Tier]bool{1: true, 2: true, 3: true}), "free")
+	assert.Equal(t, map[model.Tier]int{1: 1, 2: 1, 3: 1},
+		copies(map[model.Tier]bool{1: true, 2: true, 3: true}), "free")
 }
 
 func TestPlan_AnOpenVolumeKeepsItsCopiesWhenTheLicenceEndsAndGetsMoreWhenOneComes(t *testing.T) {
@@ -42,7 +47,8 @@ func TestPlan_AnOpenVolumeKeepsItsCopiesWhenTheLicenceEndsAndGetsMoreWhenOneCome
 	three := row(func(r *messages.VolumeRow) {
 		r.Members = []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2"}, {Node: "n-3"}}
 	})
-	usable, actions, _ := volumes.Plan(unlicensed([]*messages.VolumeRow{three}, map[model.Tier]bool{1: true, 2: true, 3: true},
+	usable, actions, _ := volumes.Plan(unlicensed([]*messages.VolumeRow{three},
+		map[model.Tier]bool{1: true, 2: true, 3: true},
 		map[string]*messages.VolumeReport{"n-1": writable(), "n-2": writable(), "n-3": writable()}))
 	require.Len(t, usable, 1)
 	assert.Len(t, usable[0].Members, 3)

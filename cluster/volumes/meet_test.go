@@ -35,7 +35,10 @@ func TestPlan_AVolumeIsNotSealedForOneThatIsStillBeingOpened(t *testing.T) {
 		c := newCluster("a ssd", "b ssd", "c ssd")
 		c.settle(t)
 		require.Equal(t, []string{"a", "b", "c"}, c.on(3))
-		again := &messages.VolumeRow{Id: 99, Tier: 3, State: messages.VolumeState_OPEN, Generation: 1, Members: []*messages.VolumeMember{{Node: "a"}}}
+		again := &messages.VolumeRow{
+			Id: 99, Tier: 3, State: messages.VolumeState_OPEN, Generation: 1,
+			Members: []*messages.VolumeMember{{Node: "a"}},
+		}
 		c.rows = append([]*messages.VolumeRow{again}, c.rows...)
 		c.opening = map[uint64]bool{99: true}
 		usable, actions := c.plan()

@@ -78,7 +78,10 @@ type Short map[model.Tier]string
 // Plan returns the usable volumes and the actions still needed, in row order.
 // Applying the actions and planning again converges to no actions.
 func Plan(in Input) (usable []Usable, actions []Action, short Short) {
-	p := planner{in: in, byNode: make(map[string]*Worker, len(in.Workers)), load: make(map[string]int), open: make(map[model.Tier][]*open), short: Short{}}
+	p := planner{
+		in: in, byNode: make(map[string]*Worker, len(in.Workers)), load: make(map[string]int),
+		open: make(map[model.Tier][]*open), short: Short{},
+	}
 	p.useHeadroom = make(map[model.Tier]bool)
 	for i := range in.Workers {
 		w := &in.Workers[i]

@@ -40,7 +40,10 @@ func TestPlan_JudgesAnOpenVolumeByRowAndReport(t *testing.T) {
 	}
 	open := volumes.Action{Kind: volumes.Open, Tier: 1, Volume: 7, Generation: 3, Start: 100, Members: []string{"n-1"}}
 	reopen := func(end uint64) volumes.Action {
-		return volumes.Action{Kind: volumes.Reopen, Tier: 1, Volume: 7, Generation: 3, Start: 100, Recovered: end, Members: []string{"n-1"}}
+		return volumes.Action{
+			Kind: volumes.Reopen, Tier: 1, Volume: 7, Generation: 3, Start: 100, Recovered: end,
+			Members: []string{"n-1"},
+		}
 	}
 	empty := func(r *messages.VolumeRow) { r.CommittedEnd = 0 }
 	tests := []struct {
@@ -53,22 +56,33 @@ func TestPlan_JudgesAnOpenVolumeByRowAndReport(t *testing.T) {
 		{"just created: the worker is told to make the file", row(empty), nil, true, open},
 		{"created by an earlier master, file never made: a new generation", row(empty), nil, false, reopen(0)},
 		{"the file is gone but files are in it: sealed, not declared lost", row(), nil, false, seal(false)},
-		{"damaged header: sealed, not declared lost", row(), report(func(r *messages.VolumeReport) { r.Damage = "bad magic" }), false, seal(false)},
+		{"damaged header: sealed, not declared lost", row(),
+			report(func(r *messages.VolumeReport) { r.Damage = "bad magic" }), false, seal(false)},
 		{"it takes appends but a record went bad: sealed, so that it is mended", row(),
-			report(func(r *messages.VolumeReport) { r.Writable, r.Damage = true, "the record at byte 100 is damaged" }), false, seal(false)},
+			report(func(r *messages.VolumeReport) { r.Writable, r.Damage = true, "the record at byte 100 is damaged" }),
+			false, seal(false)},
 		{"recovered after a restart: a new generation at what survived", row(), report(), false, reopen(600)},
-		{"recovered too short: the catalog is told, and logs the loss", row(), report(func(r *messages.VolumeReport) { r.End = 300 }), false, reopen(300)},
-		{"stopped in this life: sealed", row(), report(func(r *messages.VolumeReport) { r.Stopped = true }), false, seal(true)},
-		{"full: sealed", row(), report(func(r *messages.VolumeReport) { r.Stopped, r.Full = true, true }), false, seal(true)},
-		{"fenced, seal not logged: finished", row(), report(func(r *messages.VolumeReport) { r.Fenced = true }), false, seal(true)},
-		{"generation logged but never opened: opened now", row(), report(func(r *messages.VolumeReport) { r.Generation = 2 }), false, open},
+		{"recovered too short: the catalog is told, and logs the loss", row(),
+			report(func(r *messages.VolumeReport) { r.End = 300 }), false, reopen(300)},
+		{"stopped in this life: sealed", row(), report(func(r *messages.VolumeReport) { r.Stopped = true }),
+			false, seal(true)},
+		{"full: sealed", row(), report(func(r *messages.VolumeReport) { r.Stopped, r.Full = true, true }),
+			false, seal(true)},
+		{"fenced, seal not logged: finished", row(), report(func(r *messages.VolumeReport) { r.Fenced = true }),
+			false, seal(true)},
+		{"generation logged but never opened: opened now", row(),
+			report(func(r *messages.VolumeReport) { r.Generation = 2 }), false, open},
 		{"generation logged, never opened, and too short to begin there: judged by the catalog", row(),
 			report(func(r *messages.VolumeReport) { r.Generation, r.End = 2, 50 }), false, reopen(50)},
-		{"a generation the catalog does not know: sealed", row(), report(func(r *messages.VolumeReport) { r.Generation = 4 }), false, seal(false)},
+		{"a generation the catalog does not know: sealed", row(),
+			report(func(r *messages.VolumeReport) { r.Generation = 4 }), false, seal(false)},
 	}
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
-			in := volumes.Input{Rows: []*messages.VolumeRow{tc.row}, Fresh: map[uint64]bool{7: tc.fresh}, Workers: []volumes.Worker{worker("n-1", tc.report)}}
+			in := volumes.Input{
+				Rows: []*messages.VolumeRow{tc.row}, Fresh: map[uint64]bool{7: tc.fresh},
+				Workers: []volumes.Worker{worker("n-1", tc.report)},
+			}
 			usable, actions, _ := volumes.Plan(in)
 			actions = about(7, actions)
 			assert.Empty(t, usable)
@@ -104,7 +118,8 @@ func present(got, want volumes.Action) []string {
 func worker(node string, reports ...*messages.VolumeReport) volumes.Worker {
 	w := volumes.Worker{
 		Worker: placement.Worker{
-			Node: node, State: messages.WorkerState_HEALTHY, Known: true, Writable: 100, Free: 100, Total: 200, Reached: true, DiskType: "ssd", Host: node,
+			Node: node, State: messages.WorkerState_HEALTHY, Known: true, Writable: 100, Free: 100, Total: 200,
+			Reached: true, DiskType: "ssd", Host: node,
 		},
 		Reports: map[uint64]*messages.VolumeReport{},
 	}
@@ -137,16 +152,29 @@ func TestPlan_JudgesAVolumeOfSeveralMembers(t *testing.T) {
 		fenced  []string
 	}{
 		{"all write", []volumes.Worker{worker("n-1", ok), worker("n-2", ok), worker("n-3", ok)}, true, false, nil},
-		{"a follower did not answer: the primary watches it", []volumes.Worker{worker("n-1", ok), away(worker("n-2")), worker("n-3", ok)}, true, false, nil},
-		{"a follower was restarted", []volumes.Worker{worker("n-1", ok), worker("n-2", report()), worker("n-3", ok)}, false, true, []string{"n-1", "n-2", "n-3"}},
-		{"the primary is away", []volumes.Worker{away(worker("n-1")), worker("n-2", ok), worker("n-3", ok)}, false, true, []string{"n-2", "n-3"}},
-		{"the primary stopped", []volumes.Worker{worker("n-1", report(func(r *messages.VolumeReport) { r.Stopped = true })), worker("n-2", ok), worker("n-3", ok)}, false, true, []string{"n-1", "n-2", "n-3"}},
-		{"all are away: nothing can be known", []volumes.Worker{away(worker("n-1")), away(worker("n-2")), away(worker("n-3"))}, false, false, nil},
-		{"all are gone", []volumes.Worker{gone(worker("n-1")), gone(worker("n-2")), gone(worker("n-3"))}, false, true, nil},
-		{"a damaged copy is no voice", []volumes.Worker{away(worker("n-1")), worker("n-2", report(func(r *messages.VolumeReport) { r.Damage = "torn" })), worker("n-3", ok)}, false, true, []string{"n-3"}},
+		{"a follower did not answer: the primary watches it",
+			[]volumes.Worker{worker("n-1", ok), away(worker("n-2")), worker("n-3", ok)}, true, false, nil},
+		{"a follower was restarted", []volumes.Worker{worker("n-1", ok), worker("n-2", report()), worker("n-3", ok)},
+			false, true, []string{"n-1", "n-2", "n-3"}},
+		{"the primary is away", []volumes.Worker{away(worker("n-1")), worker("n-2", ok), worker("n-3", ok)}, false,
+			true, []string{"n-2", "n-3"}},
+		{"the primary stopped", []volumes.Worker{
+			worker("n-1", report(func(r *messages.VolumeReport) { r.Stopped = true })), worker("n-2", ok),
+			worker("n-3", ok),
+		}, false, true, []string{"n-1", "n-2", "n-3"}},
+		{"all are away: nothing can be known",
+			[]volumes.Worker{away(worker("n-1")), away(worker("n-2")), away(worker("n-3"))}, false, false, nil},
+		{"all are gone", []volumes.Worker{gone(worker("n-1")), gone(worker("n-2")), gone(worker("n-3"))},
+			false, true, nil},
+		{"a damaged copy is no voice", []volumes.Worker{
+			away(worker("n-1")), worker("n-2", report(func(r *messages.VolumeReport) { r.Damage = "torn" })),
+			worker("n-3", ok),
+		}, false, true, []string{"n-3"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			usable, actions, _ := volumes.Plan(volumes.Input{Rows: []*messages.VolumeRow{row(three)}, Workers: c.workers, ReplicationFactor: 2})
+			usable, actions, _ := volumes.Plan(volumes.Input{
+				Rows: []*messages.VolumeRow{row(three)}, Workers: c.workers, ReplicationFactor: 2,
+			})
 			actions = about(7, actions)
 			assert.Equal(t, c.usable, len(usable) == 1)
 			if !c.seal {
@@ -162,7 +190,10 @@ func TestPlan_JudgesAVolumeOfSeveralMembers(t *testing.T) {
 }
 
 func TestPlan_CreatesWhatEachTierLacks(t *testing.T) {
-	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()}, Workers: []volumes.Worker{worker("n-1", report(writable))}}
+	in := volumes.Input{
+		Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
+		Workers: []volumes.Worker{worker("n-1", report(writable))},
+	}
 	usable, actions, short := volumes.Plan(in)
 	assert.Equal(t, []volumes.Usable{{Volume: 7, Generation: 3, Tier: 1, End: 600, Members: []string{"n-1"}}}, usable)
 	assert.Empty(t, short)
@@ -184,13 +215,15 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 		}
 		return w
 	}
-	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Workers: []volumes.Worker{
-		with("n-1", "hdd", "h1", nil), with("n-2", "ssd", "h2", nil), with("n-3", "nvme", "h2", nil), with("n-4", "ssd", "h4", nil),
-		with("n-5", "ssd", "h5", func(w *volumes.Worker) { w.Suspect = "its link broke" }),
-		with("n-6", "ssd", "h6", func(w *volumes.Worker) { w.Writable = 0 }),
-		with("n-7", "ssd", "h7", func(w *volumes.Worker) { w.State = messages.WorkerState_DEGRADED }),
-		with("n-8", "ssd", "h8", func(w *volumes.Worker) { w.Reached = false }),
-	}}
+	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2,
+		Workers: []volumes.Worker{
+			with("n-1", "hdd", "h1", nil), with("n-2", "ssd", "h2", nil), with("n-3", "nvme", "h2", nil),
+			with("n-4", "ssd", "h4", nil),
+			with("n-5", "ssd", "h5", func(w *volumes.Worker) { w.Suspect = "its link broke" }),
+			with("n-6", "ssd", "h6", func(w *volumes.Worker) { w.Writable = 0 }),
+			with("n-7", "ssd", "h7", func(w *volumes.Worker) { w.State = messages.WorkerState_DEGRADED }),
+			with("n-8", "ssd", "h8", func(w *volumes.Worker) { w.Reached = false }),
+		}}
 	_, actions, _ := volumes.Plan(in)
 	chosen := map[model.Tier][]string{}
 	for _, a := range actions {
@@ -199,13 +232,17 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 		}
 	}
 	assert.Equal(t, []string{"n-3", "n-2", "n-4"}[:1], chosen[model.TierCritical][:1], "the best disk")
-	assert.ElementsMatch(t, []string{"n-3", "n-4", "n-1"}, chosen[model.TierCritical], "three hosts, and n-2 shares one")
+	assert.ElementsMatch(t, []string{"n-3", "n-4", "n-1"}, chosen[model.TierCritical],
+		"three hosts, and n-2 shares one")
 	assert.Len(t, chosen[model.TierImportant], 2)
 	assert.Equal(t, []string{"n-1"}, chosen[model.TierRebuildable], "HDD first")
 }
 
 func TestPlan_TierOneNeedsTwoCopiesWhereThereAreTwoWorkers(t *testing.T) {
-	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Workers: []volumes.Worker{worker("n-1"), worker("n-2")}}
+	in := volumes.Input{
+		Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2,
+		Workers: []volumes.Worker{worker("n-1"), worker("n-2")},
+	}
 	in.Workers[1].Suspect = "its link broke"
 	_, actions, short := volumes.Plan(in)
 	assert.Contains(t, short[model.TierCritical], "needs 2")
@@ -218,8 +255,8 @@ func TestPlan_TierOneNeedsTwoCopiesWhereThereAreTwoWorkers(t *testing.T) {
 }
 
 func TestPlan_CountsAVolumeThatIsBeingOpenedAndLeavesItAlone(t *testing.T) {
-	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Coming: map[model.Tier][][]string{2: {{"n-1"}, {"n-2"}}, 3: {{"n-1"}}},
-		Rows:    []*messages.VolumeRow{row()},
+	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2,
+		Coming: map[model.Tier][][]string{2: {{"n-1"}, {"n-2"}}, 3: {{"n-1"}}}, Rows: []*messages.VolumeRow{row()},
 		Workers: []volumes.Worker{worker("n-1")}, Opening: map[uint64]bool{7: true},
 	}
 	usable, actions, _ := volumes.Plan(in)
@@ -231,7 +268,10 @@ func TestPlan_CountsAVolumeThatIsBeingOpenedAndLeavesItAlone(t *testing.T) {
 }
 
 func TestPlan_OpensNothingOnAFullDisk(t *testing.T) {
-	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()}, Workers: []volumes.Worker{worker("n-1", report())}}
+	in := volumes.Input{
+		Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
+		Workers: []volumes.Worker{worker("n-1", report())},
+	}
 	in.Workers[0].Writable = 0
 	usable, actions, _ := volumes.Plan(in)
 	assert.Empty(t, usable)

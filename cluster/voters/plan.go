@@ -84,7 +84,8 @@ func Plan(in Input) *Change {
 func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	var out []election.Candidate
 	for _, w := range in.Workers {
-		if w.RaftID != 0 && w.State == messages.WorkerState_HEALTHY && !slices.Contains(in.Voters, w.RaftID) && byID[w.RaftID].Node == w.Node {
+		if w.RaftID != 0 && w.State == messages.WorkerState_HEALTHY && !slices.Contains(in.Voters, w.RaftID) &&
+			byID[w.RaftID].Node == w.Node {
 			w.Voter, w.Licensed = true, true // rank it as if it were a voter
 			out = append(out, w)
 		}
@@ -158,7 +159,9 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 
 // smaller shrinks the set if an operator has removed voters and there are too few replacements. Nothing else shrinks
 // it.
-func smaller(in Input, byID map[uint64]election.Candidate, stay, left []uint64, candidates []election.Candidate, need int) *Change {
+func smaller(
+	in Input, byID map[uint64]election.Candidate, stay, left []uint64, candidates []election.Candidate, need int,
+) *Change {
 	for _, id := range left {
 		if byID[id].State != messages.WorkerState_LEFT {
 			return nil

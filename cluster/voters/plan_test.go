@@ -15,7 +15,10 @@ import (
 func workers(n int) []election.Candidate {
 	var out []election.Candidate
 	for i := 1; i <= n; i++ {
-		out = append(out, election.Candidate{Node: fmt.Sprintf("n-%d", i), RaftID: uint64(i), State: messages.WorkerState_HEALTHY, DiskType: "ssd", Free: 9, Total: 10})
+		out = append(out, election.Candidate{
+			Node: fmt.Sprintf("n-%d", i), RaftID: uint64(i), State: messages.WorkerState_HEALTHY, DiskType: "ssd",
+			Free: 9, Total: 10,
+		})
 	}
 	return out
 }
@@ -37,13 +40,23 @@ func TestPlan_GrowsByLearnersThatHaveCaughtUp(t *testing.T) {
 		{"alone", Input{Workers: workers(1), Voters: []uint64{1}}, nil, nil},
 		{"two: a standby", Input{Workers: workers(2), Voters: []uint64{1}}, []uint64{1}, []uint64{2}},
 		{"two, standing by", Input{Workers: workers(2), Voters: []uint64{1}, Learners: []uint64{2}}, nil, nil},
-		{"three without the feature: a standby", Input{Workers: workers(3), Voters: []uint64{1}}, []uint64{1}, []uint64{2}},
-		{"three: two learn", Input{Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2}}, []uint64{1}, []uint64{2, 3}},
-		{"three: still catching up", Input{Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2, 3}, Progress: caughtUp(2)}, nil, nil},
-		{"three: all vote at once", Input{Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2, 3}, Progress: caughtUp(2, 3)}, []uint64{1, 2, 3}, nil},
+		{"three without the feature: a standby", Input{Workers: workers(3), Voters: []uint64{1}},
+			[]uint64{1}, []uint64{2}},
+		{"three: two learn", Input{Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2}},
+			[]uint64{1}, []uint64{2, 3}},
+		{"three: still catching up", Input{
+			Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2, 3}, Progress: caughtUp(2),
+		}, nil, nil},
+		{"three: all vote at once", Input{
+			Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2, 3},
+			Progress: caughtUp(2, 3),
+		}, []uint64{1, 2, 3}, nil},
 		{"four is three", Input{Failover: true, Workers: workers(4), Voters: []uint64{1, 2, 3}}, nil, nil},
-		{"five: two more learn", Input{Failover: true, Workers: workers(7), Voters: []uint64{1, 2, 3}}, []uint64{1, 2, 3}, []uint64{4, 5}},
-		{"a change is under way", Input{Failover: true, Workers: workers(7), Voters: []uint64{1, 2, 3}, Joint: true}, nil, nil},
+		{"five: two more learn", Input{Failover: true, Workers: workers(7), Voters: []uint64{1, 2, 3}},
+			[]uint64{1, 2, 3}, []uint64{4, 5}},
+		{"a change is under way", Input{
+			Failover: true, Workers: workers(7), Voters: []uint64{1, 2, 3}, Joint: true,
+		}, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := Plan(c.in)
@@ -61,7 +74,9 @@ func TestPlan_GrowsByLearnersThatHaveCaughtUp(t *testing.T) {
 
 func TestPlan_NeverShrinksUnderFailuresAndReplacesOneForOne(t *testing.T) {
 	in := Input{Failover: true, Workers: workers(3), Voters: []uint64{1, 2, 3}, Self: 1}
-	for _, state := range []messages.WorkerState{messages.WorkerState_DEGRADED, messages.WorkerState_UNREACHABLE, messages.WorkerState_DECOMMISSIONED} {
+	for _, state := range []messages.WorkerState{
+		messages.WorkerState_DEGRADED, messages.WorkerState_UNREACHABLE, messages.WorkerState_DECOMMISSIONED,
+	} {
 		in.Workers[1].State, in.Workers[2].State = state, state
 		assert.Nil(t, Plan(in), "nobody can take their place")
 	}
@@ -97,7 +112,9 @@ func TestPlan_AnIdThatNobodyHasAnyMoreIsReplaced(t *testing.T) {
 
 func TestPlan_AVoterThatIsOnlyAwayKeepsItsPlace(t *testing.T) {
 	in := Input{Failover: true, Workers: workers(5), Voters: []uint64{1, 2, 3, 4, 5}, Self: 1}
-	in.Workers = append(in.Workers, election.Candidate{Node: "n-6", RaftID: 6, State: messages.WorkerState_HEALTHY, DiskType: "nvme"})
+	in.Workers = append(in.Workers, election.Candidate{
+		Node: "n-6", RaftID: 6, State: messages.WorkerState_HEALTHY, DiskType: "nvme",
+	})
 	assert.Nil(t, Plan(in), "never for a better score")
 	in.Workers[4].State = messages.WorkerState_UNREACHABLE
 	assert.Nil(t, Plan(in))

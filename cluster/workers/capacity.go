@@ -67,7 +67,8 @@ func (v *View) nameDisk(sum *messages.CapacityReport, node string, r *messages.C
 	if full && len(sum.FullDisks) < MaxNamed {
 		sum.FullDisks = append(sum.FullDisks, node)
 	}
-	if warn := v.Cluster.GetSettings().GetWarnUsedShare(); warn > 0 && !full && r.TotalBytes > 0 && len(sum.BeyondWarning) < MaxNamed &&
+	if warn := v.Cluster.GetSettings().GetWarnUsedShare(); warn > 0 && !full && r.TotalBytes > 0 &&
+		len(sum.BeyondWarning) < MaxNamed &&
 		1-float64(r.FreeBytes)/float64(r.TotalBytes) >= warn {
 		sum.BeyondWarning = append(sum.BeyondWarning, node)
 	}

@@ -15,9 +15,12 @@ import (
 type clientAccess struct{ token, authority, cert, key string }
 
 func (r *clientAccess) addTo(flags *pflag.FlagSet) {
-	flags.StringVar(&r.token, "token", "", "bearer `TOKEN` for the server; prefer TIERCEL_TOKEN, which other users of the machine do not see")
-	flags.StringVar(&r.authority, "tls-ca", "", "`FILE` with the authority of the server's certificate, PEM (default: the system's); also TIERCEL_TLS_CA")
-	flags.StringVar(&r.cert, "tls-cert", "", "`FILE` with a certificate to show to a server that asks for one, PEM; also TIERCEL_TLS_CERT")
+	flags.StringVar(&r.token, "token", "",
+		"bearer `TOKEN` for the server; prefer TIERCEL_TOKEN, which other users of the machine do not see")
+	flags.StringVar(&r.authority, "tls-ca", "",
+		"`FILE` with the authority of the server's certificate, PEM (default: the system's); also TIERCEL_TLS_CA")
+	flags.StringVar(&r.cert, "tls-cert", "",
+		"`FILE` with a certificate to show to a server that asks for one, PEM; also TIERCEL_TLS_CERT")
 	flags.StringVar(&r.key, "tls-key", "", "`FILE` with the key of --tls-cert, PEM; also TIERCEL_TLS_KEY")
 }
 
@@ -32,7 +35,9 @@ func (a *app) fromEnvironment(c *command, flags map[string]*string) {
 
 // readAccess loads the token and the certificates into o.
 func (a *app) readAccess(c *command, r *clientAccess, o *tiercel.Options) (err error) {
-	a.fromEnvironment(c, map[string]*string{"token": &r.token, "tls-ca": &r.authority, "tls-cert": &r.cert, "tls-key": &r.key})
+	a.fromEnvironment(c, map[string]*string{
+		"token": &r.token, "tls-ca": &r.authority, "tls-cert": &r.cert, "tls-key": &r.key,
+	})
 	o.Token = r.token
 	if r.authority != "" {
 		if o.Authorities, err = certs.Authorities(r.authority); err != nil {

@@ -29,7 +29,9 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 	ops := strings.TrimSpace(o.stdout)
 
 	var made struct{ Token, Tenant string }
-	require.NoError(t, json.Unmarshal([]byte(c.must("token", "create", "--file", file, "--name", "ci", "--role", "read-only", "--tenant", "acme", "--expires", "90d", "-o", "json")), &made))
+	require.NoError(t,
+		json.Unmarshal([]byte(c.must("token", "create", "--file", file, "--name", "ci", "--role", "read-only",
+			"--tenant", "acme", "--expires", "90d", "-o", "json")), &made))
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	assert.NotContains(t, string(text), ops)
@@ -55,7 +57,9 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 
 	o = c.run("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
 	assert.Equal(t, exitFailed, o.status)
-	assert.Contains(t, o.stderr, `has a token "ops" already; give the new one another name, or replace it: 'tiercel token revoke ops --file `+file+"'")
+	assert.Contains(t, o.stderr,
+		`has a token "ops" already; give the new one another name, or replace it: 'tiercel token revoke ops --file `+
+			file+"'")
 	assert.Empty(t, o.stdout, "a token that is in no file is not shown")
 	for say, args := range map[string][]string{
 		"--name":              {"--role", "admin", "--cluster"},
@@ -100,7 +104,9 @@ func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
 	o = c.run("token", "list", "--file", file)
 	assert.Contains(t, o.stderr, says)
 	assert.Contains(t, c.must("token", "list", "--file", file, "-o", "json"), `"remark":"an admin bound to a tenant `)
-	for name, bound := range map[string][]string{"ops": {"--role", "admin", "--cluster"}, "ci": {"--role", "read-write", "--tenant", "acme"}} {
+	for name, bound := range map[string][]string{
+		"ops": {"--role", "admin", "--cluster"}, "ci": {"--role", "read-write", "--tenant", "acme"},
+	} {
 		o = c.run(append([]string{"token", "create", "--file", file, "--name", name}, bound...)...)
 		assert.NotContains(t, o.stderr, "note:", name)
 	}
@@ -115,7 +121,8 @@ func TestCerts_MakesAnAuthorityAndNodesAndOverwritesNothing(t *testing.T) {
 	o := c.run("certs", "node", "n-1", "--dir", dir)
 	assert.Equal(t, exitFailed, o.status)
 	assert.Contains(t, o.stderr, "certs init-ca")
-	assert.Equal(t, filepath.Join(dir, "ca.crt")+"\n"+filepath.Join(dir, "ca.key")+"\n", c.must("certs", "init-ca", "--dir", dir))
+	assert.Equal(t, filepath.Join(dir, "ca.crt")+"\n"+filepath.Join(dir, "ca.key")+"\n",
+		c.must("certs", "init-ca", "--dir", dir))
 	c.must("certs", "node", "n-1", "--dir", dir)
 	before := map[string]string{}
 	for _, name := range []string{"ca.crt", "ca.key", "n-1.crt", "n-1.key"} {
@@ -161,13 +168,16 @@ func TestVerbs_SendTheTokenAndTheFlagWinsOverTheEnvironment(t *testing.T) {
 		assert.Equal(t, exitUsage, o.status, "%q: %s", impossible, o.stderr)
 		assert.Contains(t, o.stderr, "is not allowed in a token")
 	}
-	assert.Equal(t, []string{"", "Bearer from-environment", "Bearer from-flag"}, sent, "once each: who is not let in does not ask again")
+	assert.Equal(t, []string{"", "Bearer from-environment", "Bearer from-flag"}, sent,
+		"once each: who is not let in does not ask again")
 }
 
 func TestToken_IsInClearOnlyWhereItLeavesTheMachineWithoutTLS(t *testing.T) {
 	for server, want := range map[string]bool{
-		"http://127.0.0.1:8880": false, "http://[::1]:8880": false, "http://localhost:8880": false, "https://10.0.0.1:8880": false,
-		"http://10.0.0.1:8880": true, "http://node-1.example:8880": true, "10.0.0.1:8880": true, "127.0.0.1:8880": false,
+		"http://127.0.0.1:8880": false, "http://[::1]:8880": false, "http://localhost:8880": false,
+		"https://10.0.0.1:8880": false,
+		"http://10.0.0.1:8880":  true, "http://node-1.example:8880": true, "10.0.0.1:8880": true,
+		"127.0.0.1:8880": false,
 	} {
 		assert.Equal(t, want, inClear(server), server)
 	}
@@ -194,7 +204,9 @@ func TestToken_InTheClearToAnotherMachineIsWarnedOf(t *testing.T) {
 				var stdout, stderr bytes.Buffer
 				(&app{stdin: strings.NewReader(""), stdout: &stdout, stderr: &stderr, environ: environ}).run(ctx, args)
 				cancel()
-				assert.Equal(t, warned && !quiet, strings.Contains(stderr.String(), "without TLS, and others on the way can read it"), "%s by %s: %s", server, how, stderr.String())
+				assert.Equal(t, warned && !quiet,
+					strings.Contains(stderr.String(), "without TLS, and others on the way can read it"), "%s by %s: %s",
+					server, how, stderr.String())
 				assert.Empty(t, stdout.String())
 			}
 		}

@@ -30,7 +30,8 @@ func TestActed_WhatIsDoneToADirectoryIsInItsAuditLogAndAPlanIsNot(t *testing.T) 
 	c.must("recover", "--worker", "--data-dir", dir)
 	assert.NoDirExists(t, filepath.Join(dir, "audit"), "a plan changes nothing")
 	c.must("recover", "--worker", "--data-dir", dir, "--yes")
-	assert.Regexp(t, `done +recover --worker  \(made a worker, under a new Raft id\)`, c.must("audit", "--data-dir", dir, "--action", "recover"))
+	assert.Regexp(t, `done +recover --worker  \(made a worker, under a new Raft id\)`,
+		c.must("audit", "--data-dir", dir, "--action", "recover"))
 
 	unwritable := stoppedNode(t)
 	require.NoError(t, os.WriteFile(filepath.Join(unwritable, "audit"), nil, 0o600))

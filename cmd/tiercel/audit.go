@@ -79,10 +79,13 @@ follow a log use tail -F on its files. Lines that cannot be read are left out an
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"}, "`DIR` of the node, or a copy of its audit directory; more than once for several nodes")
+	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
+		"`DIR` of the node, or a copy of its audit directory; more than once for several nodes")
 	flags.StringVar(&since, "since", "", "only from `WHEN` on: how long ago such as 1h or 7d, a time, or a day")
-	flags.StringVar(&o.filter.Action, "action", "", "only with `TEXT` in the action, such as drain, \"POST /quotas\" or \"reload tokens\"")
-	flags.StringVar(&o.filter.Outcome, "outcome", "", "only with this `OUTCOME`: done, or an error code such as unauthenticated or permission_denied")
+	flags.StringVar(&o.filter.Action, "action", "",
+		"only with `TEXT` in the action, such as drain, \"POST /quotas\" or \"reload tokens\"")
+	flags.StringVar(&o.filter.Outcome, "outcome", "",
+		"only with this `OUTCOME`: done, or an error code such as unauthenticated or permission_denied")
 	flags.Int64VarP(&o.most, "limit", "n", 100, "the newest `N` lines; 0: all")
 	addOutput(flags, &output)
 	return cmd
@@ -136,7 +139,8 @@ func (a *app) auditJSON(log *audit.Reader, o auditWish) error {
 	if report.Shown > 0 {
 		before = ""
 	}
-	fmt.Fprintf(out, "%s],\n\"earlier_lines\":%d,\"unreadable_lines\":%d,\"torn_lines\":%d}\n", before, report.Lines-report.Shown, report.Unreadable, report.Torn)
+	fmt.Fprintf(out, "%s],\n\"earlier_lines\":%d,\"unreadable_lines\":%d,\"torn_lines\":%d}\n", before,
+		report.Lines-report.Shown, report.Unreadable, report.Torn)
 	return out.Flush()
 }
 
@@ -156,7 +160,8 @@ func (a *app) auditTable(log *audit.Reader, o auditWish) error {
 	err = row("NODE", "TIME", "TOKEN", "FROM", "OUTCOME", "WHAT")
 	if err == nil {
 		err = log.Show(o.filter, report, func(l *httpapi.Action) error {
-			return row(orDash(l.Node), l.At.UTC().Format(time.RFC3339), orDash(shown(l.Name)), orDash(shown(l.Remote)), shown(l.Outcome), auditWhat(l))
+			return row(orDash(l.Node), l.At.UTC().Format(time.RFC3339), orDash(shown(l.Name)), orDash(shown(l.Remote)),
+				shown(l.Outcome), auditWhat(l))
 		})
 	}
 	if err = errors.Join(err, out.Flush()); err != nil {

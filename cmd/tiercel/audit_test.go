@@ -25,10 +25,20 @@ func someLog(t *testing.T, node string) string {
 	dir := t.TempDir()
 	now := time.Now()
 	l := audit.Open(dir, node, slog.New(slog.DiscardHandler))
-	l.Write(httpapi.Action{At: now.Add(-48 * time.Hour), Name: "ops", Role: "admin", Remote: "10.0.0.7:4711", Method: "PUT", Route: someAPI + "/cluster/config", Subject: someAPI + "/cluster/config", Body: "{\"a\":\x1b[31m1}", Outcome: httpapi.Done, Status: 200})
-	l.Write(httpapi.Action{At: now.Add(-time.Minute), Name: "node", Route: "reload tokens", Subject: "/etc/tokens.yaml", Outcome: httpapi.Done, Detail: "revoked guest"})
+	l.Write(httpapi.Action{
+		At: now.Add(-48 * time.Hour), Name: "ops", Role: "admin", Remote: "10.0.0.7:4711", Method: "PUT",
+		Route: someAPI + "/cluster/config", Subject: someAPI + "/cluster/config", Body: "{\"a\":\x1b[31m1}",
+		Outcome: httpapi.Done, Status: 200,
+	})
+	l.Write(httpapi.Action{
+		At: now.Add(-time.Minute), Name: "node", Route: "reload tokens", Subject: "/etc/tokens.yaml",
+		Outcome: httpapi.Done, Detail: "revoked guest",
+	})
 	for i := range 3 {
-		l.Refuse(httpapi.Action{At: now.Add(time.Duration(i-5) * time.Second), Remote: "10.0.0.9:80", Method: "GET", Route: someAPI + "/files/{path}", Outcome: "unauthenticated", Status: 401, Detail: "the token is not known"})
+		l.Refuse(httpapi.Action{
+			At: now.Add(time.Duration(i-5) * time.Second), Remote: "10.0.0.9:80", Method: "GET",
+			Route: someAPI + "/files/{path}", Outcome: "unauthenticated", Status: 401, Detail: "the token is not known",
+		})
 	}
 	require.NoError(t, l.Close())
 	return dir
@@ -42,16 +52,22 @@ func TestAudit_ShowsTheNewestLinesLastAndWhatIsWrongWithTheLog(t *testing.T) {
 	assert.Regexp(t, `^TIME +TOKEN +FROM +OUTCOME +WHAT$`, lines[0])
 	assert.Regexp(t, `^20\S+Z +ops +10\.0\.0\.7:4711 +done +PUT /cluster/config {"a":·\[31m1}$`, lines[1])
 	assert.Regexp(t, `^20\S+Z +node +- +done +reload tokens /etc/tokens.yaml  \(revoked guest\)$`, lines[2])
-	assert.Regexp(t, `^20\S+Z +- +10\.0\.0\.9:80 +unauthenticated +GET /files/{path}  \(the token is not known\)$`, lines[3])
-	assert.Regexp(t, `^20\S+Z +- +10\.0\.0\.9:80 +unauthenticated +GET /files/{path}  ×2 until 20\S+Z  \(the token is not known\)$`, lines[4])
+	assert.Regexp(t,
+		`^20\S+Z +- +10\.0\.0\.9:80 +unauthenticated +GET /files/{path}  \(the token is not known\)$`, lines[3])
+	assert.Regexp(t,
+		`^20\S+Z +- +10\.0\.0\.9:80 +unauthenticated +GET /files/{path}  ×2 until 20\S+Z  \(the token is not known\)$`,
+		lines[4])
 
 	assert.Equal(t, 1+3, strings.Count(c.must("audit", "--data-dir", dir, "--since", "1h"), "\n"))
 	assert.Contains(t, c.must("audit", "--data-dir", dir, "--since", "3d"), "PUT /cluster/config")
 	assert.Contains(t, c.must("audit", "--data-dir", dir, "--since", "2020-01-01"), "PUT /cluster/config")
 	assert.Equal(t, 1+1, strings.Count(c.must("audit", "--data-dir", dir, "--action", "RELOAD"), "\n"))
-	assert.Equal(t, 1+2, strings.Count(c.must("audit", filepath.Join(dir, "audit", "refused.log"), "--outcome", "unauthenticated"), "\n"))
+	assert.Equal(t, 1+2,
+		strings.Count(c.must("audit", filepath.Join(dir, "audit", "refused.log"), "--outcome", "unauthenticated"),
+			"\n"))
 	for line, want := range map[string]string{
-		"--since soon": "nor how long ago", "--since -1h": "nor how long ago", "--limit -1": "must not be negative", "--output xml": "neither table nor json",
+		"--since soon": "nor how long ago", "--since -1h": "nor how long ago", "--limit -1": "must not be negative",
+		"--output xml": "neither table nor json",
 	} {
 		o := c.run(append([]string{"audit", "--data-dir", dir}, strings.Fields(line)...)...)
 		assert.Equal(t, exitUsage, o.status, line)
@@ -101,10 +117,12 @@ func TestAudit_JSONIsOneObjectAndSeveralNodesAreTold(t *testing.T) {
 	assert.Regexp(t, `(?m)^NODE +TIME `, table)
 	assert.Regexp(t, `(?m)^n-2 +20\S+Z +ops `, table)
 	table = c.must("audit", "--data-dir", first, "--data-dir", second, "--since", "1h", "--action", "reload", "-n", "1")
-	assert.Regexp(t, `(?m)^NODE +TIME `, table, "of more than one directory each line names its node, also where all are of one")
+	assert.Regexp(t, `(?m)^NODE +TIME `, table,
+		"of more than one directory each line names its node, also where all are of one")
 
 	// The same directory, under whatever name, counts once.
-	assert.Equal(t, c.must("audit", "--data-dir", first), c.must("audit", "--data-dir", first, "--data-dir", first+"/.", "--data-dir", filepath.Join(first, "audit")))
+	assert.Equal(t, c.must("audit", "--data-dir", first),
+		c.must("audit", "--data-dir", first, "--data-dir", first+"/.", "--data-dir", filepath.Join(first, "audit")))
 }
 
 // Operators know what --help says and what ls shows.
@@ -114,7 +132,8 @@ func TestAudit_WhatItIsIsSaidWhereOperatorsLook(t *testing.T) {
 	for _, verb := range []string{"server", "token", "audit"} {
 		help := c.must(verb, "--help")
 		for _, say := range []string{
-			"audit/", "audit.log", "refused.log", "one JSON object a line", "Each node", "'tiercel audit'", "(401)", "(403)", "added, revoked or changed", "full disk",
+			"audit/", "audit.log", "refused.log", "one JSON object a line", "Each node", "'tiercel audit'", "(401)",
+			"(403)", "added, revoked or changed", "full disk",
 			fmt.Sprintf("full file of %d MiB becomes audit.log.1 (up to .%d)", audit.MaxFileBytes/mib, audit.Keep),
 			fmt.Sprintf("%d MiB at most", (audit.Keep+1+audit.KeepRefused+1)*audit.MaxFileBytes/mib),
 		} {

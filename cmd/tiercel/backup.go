@@ -41,7 +41,8 @@ Only 'tiercel recover' also finds later changes, by reading the commit journal.`
 			}
 			if r.output == "json" {
 				return a.printJSON(map[string]any{
-					"file": args[0], "index": made.Index, "generation": made.Generation, "cluster_id": made.ClusterID, "bytes": made.Bytes,
+					"file": args[0], "index": made.Index, "generation": made.Generation, "cluster_id": made.ClusterID,
+					"bytes": made.Bytes,
 				})
 			}
 			_, err = fmt.Fprintf(a.stdout, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n",

@@ -84,9 +84,12 @@ given. Ctrl-C stops the load, prints the results so far and removes the director
 	flags.StringVar(&f.size, "size", "4KiB", "`SIZE` of each file, such as 4KiB or 8MiB")
 	flags.IntVar(&f.connections, "connections", 16, "connections, each with one request under way, `N` from 1 to 1024")
 	flags.DurationVar(&f.duration, "duration", benchDuration, "how long each workload lasts")
-	flags.Int64Var(&f.requests, "requests", 0, "`N` requests in each workload, however long they take, instead of --duration")
-	flags.Int64Var(&f.files, "files", 0, "`N` files stored first for get, mixed and delete (default: 256 MiB of them, at most 10000)")
-	flags.StringVar(&f.tier, "tier", "", "`TIER` of the files: 1 critical, 2 important, 3 rebuildable (default: by path)")
+	flags.Int64Var(&f.requests, "requests", 0,
+		"`N` requests in each workload, however long they take, instead of --duration")
+	flags.Int64Var(&f.files, "files", 0,
+		"`N` files stored first for get, mixed and delete (default: 256 MiB of them, at most 10000)")
+	flags.StringVar(&f.tier, "tier", "",
+		"`TIER` of the files: 1 critical, 2 important, 3 rebuildable (default: by path)")
 	flags.StringVar(&f.prefix, "prefix", benchPrefix, "`DIR` in which a new directory is made for the files")
 	flags.BoolVar(&f.keep, "keep", false, "leave the files where they are")
 	return cmd
@@ -138,7 +141,10 @@ func (f *benchFlags) options(c *command) (load.Options, error) {
 	case given("files") && f.files < 1:
 		return wrong("--files %d must be at least 1", f.files)
 	}
-	o := load.Options{SizeBytes: size, Connections: f.connections, Tier: tier, Requests: f.requests, Files: f.files, Grace: benchGrace}
+	o := load.Options{
+		SizeBytes: size, Connections: f.connections, Tier: tier, Requests: f.requests, Files: f.files,
+		Grace: benchGrace,
+	}
 	if f.requests == 0 {
 		o.Duration = f.duration
 	}
@@ -158,7 +164,8 @@ func (f *benchFlags) directory() (string, error) {
 	if _, err := rand.Read(random); err != nil {
 		return "", fmt.Errorf("cannot draw a name for the files' directory: %w", err)
 	}
-	dir := strings.TrimSuffix(f.prefix, "/") + "/" + time.Now().UTC().Format("20060102-150405") + "-" + hex.EncodeToString(random) + "/"
+	dir := strings.TrimSuffix(f.prefix, "/") + "/" + time.Now().UTC().Format("20060102-150405") +
+		"-" + hex.EncodeToString(random) + "/"
 	// With room for the names of files below it.
 	if err := model.CheckPath(dir + strings.Repeat("f", 24)); err != nil {
 		var e *model.Error
@@ -172,7 +179,9 @@ func (f *benchFlags) directory() (string, error) {
 
 // bench runs the load, prints the report and then cleans up, so that a second Ctrl-C
 // costs the cleaning at most.
-func (a *app) bench(ctx context.Context, r *remote, f *benchFlags, base tiercel.Options, args []string, o load.Options) error {
+func (a *app) bench(
+	ctx context.Context, r *remote, f *benchFlags, base tiercel.Options, args []string, o load.Options,
+) error {
 	conn, err := newClient(base)
 	if err != nil {
 		return err
@@ -226,7 +235,9 @@ func (a *app) removeBench(ctx context.Context, r *remote, conn *tiercel.Client, 
 		a.complain("removing " + dir)
 	}
 	for range cleaningPasses {
-		sum, err := transfer.Remove(ctx, conn, []string{dir}, transfer.RemoveOptions{Jobs: report.Connections, Recursive: true, Force: true})
+		sum, err := transfer.Remove(ctx, conn, []string{dir}, transfer.RemoveOptions{
+			Jobs: report.Connections, Recursive: true, Force: true,
+		})
 		switch {
 		case err != nil:
 			return err
@@ -235,10 +246,13 @@ func (a *app) removeBench(ctx context.Context, r *remote, conn *tiercel.Client, 
 			if len(sum.Failed) > 0 {
 				why = sum.Failed[0].Path + ": " + sum.Failed[0].Error
 			}
-			return model.Errorf(model.CodeUnavailable, "", "%s could not be removed: %s; later, 'tiercel rm -r %s' does it", dir, why, dir)
+			return model.Errorf(model.CodeUnavailable, "",
+				"%s could not be removed: %s; later, 'tiercel rm -r %s' does it", dir, why, dir)
 		case sum.Files == 0:
 			if n := report.Unfinished(); n > 0 {
-				a.complain(fmt.Sprintf("%s cut off; should one take effect later, 'tiercel rm -r %s' removes what it stored", counted(int(n), "request"), dir))
+				a.complain(
+					fmt.Sprintf("%s cut off; should one take effect later, 'tiercel rm -r %s' removes what it stored",
+						counted(int(n), "request"), dir))
 			}
 			return nil
 		}

@@ -31,9 +31,11 @@ func (a *app) printBench(r *remote, server string, kept bool, report *load.Repor
 	if len(report.Workloads) == 0 {
 		return nil
 	}
-	fmt.Fprintf(a.stdout, "%s, %s of %s each\n\n", server, counted(report.Connections, "connection"), config.FormatBytes(report.SizeBytes))
+	fmt.Fprintf(a.stdout, "%s, %s of %s each\n\n", server, counted(report.Connections, "connection"),
+		config.FormatBytes(report.SizeBytes))
 	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "WORKLOAD\tSECONDS\tREQUESTS\tERRORS\tRETRIED\tREQ/S\tMB/S\tP50 MS\tP90 MS\tP99 MS\tP99.9 MS\tMAX MS")
+	fmt.Fprintln(t,
+		"WORKLOAD\tSECONDS\tREQUESTS\tERRORS\tRETRIED\tREQ/S\tMB/S\tP50 MS\tP90 MS\tP99 MS\tP99.9 MS\tMAX MS")
 	for _, w := range report.Workloads {
 		benchRow(t, string(w.Workload), strconv.FormatFloat(w.Seconds, 'f', 1, 64), &w.Figures)
 		for _, p := range w.Parts {
@@ -78,13 +80,16 @@ func benchLines(w *load.Result) []string {
 		out = append(out, durabilityLine(d))
 	}
 	if w.VerifiedReads > 0 {
-		out = append(out, fmt.Sprintf("all %d reads verified against the checksum of what was written", w.VerifiedReads))
+		out = append(out,
+			fmt.Sprintf("all %d reads verified against the checksum of what was written", w.VerifiedReads))
 	}
 	if len(w.Errors) > 0 {
 		out = append(out, "errors: "+failureList(w.Errors))
 	}
 	if len(w.Retried) > 0 {
-		out = append(out, fmt.Sprintf("tried again: %s; %.1f s waited on all connections together, which counts as latency", failureList(w.Retried), w.WaitedSeconds))
+		out = append(out,
+			fmt.Sprintf("tried again: %s; %.1f s waited on all connections together, which counts as latency",
+				failureList(w.Retried), w.WaitedSeconds))
 	}
 	if w.UnfinishedCount > 0 {
 		out = append(out, counted(int(w.UnfinishedCount), "request")+" cut off, neither counted nor an error")
@@ -97,7 +102,8 @@ func benchLines(w *load.Result) []string {
 
 // durabilityLine describes how many copies were durable when writes were acknowledged.
 func durabilityLine(d load.Durability) string {
-	line := fmt.Sprintf("%d writes in tier %d: %d of %d copies durable when acknowledged", d.Writes, d.TierAchieved, d.CopiesDurable, d.CopiesWanted)
+	line := fmt.Sprintf("%d writes in tier %d: %d of %d copies durable when acknowledged", d.Writes, d.TierAchieved,
+		d.CopiesDurable, d.CopiesWanted)
 	switch {
 	case d.CopiesDurable == 0:
 		line += "; synced after the answer, so a loss of power may take the last ones"

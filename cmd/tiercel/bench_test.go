@@ -45,7 +45,8 @@ func TestBench_MeasuresEveryWorkloadAndLeavesNothing(t *testing.T) {
 	for _, w := range []string{"put", "get", "mixed", "delete"} {
 		assert.Regexp(t, `(?m)^`+w+` [0-9.]+ 30 0 0 `, out)
 	}
-	assert.Regexp(t, `(?m)^put: 30 writes in tier 1: 1 of 2 copies durable when acknowledged; the others were not, or are not there$`, out)
+	assert.Regexp(t, `(?m)^put: 30 writes in tier 1: 1 of 2 copies durable when acknowledged; the others were not, `+
+		`or are not there$`, out)
 	assert.Contains(t, out, "get: all 30 reads verified against the checksum of what was written")
 	assert.Regexp(t, `(?m)^tiercel: removing /tmp/bench/[0-9]{8}-[0-9]{6}-[0-9a-f]{8}/$`, o.stderr)
 	assert.Equal(t, map[string]string{"/tmp/bench/mine": "x"}, c.server.Files(), "what was there is left alone")
@@ -53,7 +54,8 @@ func TestBench_MeasuresEveryWorkloadAndLeavesNothing(t *testing.T) {
 
 func TestBench_JSONHasTheSameFiguresAndKeepLeavesTheFiles(t *testing.T) {
 	c := newCLI(t)
-	o := c.run("bench", "put", "--requests", "12", "--tier", "3", "--tenant", "acme", "--prefix", "/cache/load/", "--keep", "--quiet", "-o", "json")
+	o := c.run("bench", "put", "--requests", "12", "--tier", "3", "--tenant", "acme", "--prefix", "/cache/load/",
+		"--keep", "--quiet", "-o", "json")
 	require.Equal(t, exitDone, o.status, o.stderr)
 	assert.Empty(t, o.stderr, "quiet means quiet")
 	var b benched
@@ -69,7 +71,8 @@ func TestBench_JSONHasTheSameFiguresAndKeepLeavesTheFiles(t *testing.T) {
 	assert.Equal(t, uint64(12), w.Requests)
 	assert.Equal(t, int64(12*4096), w.MovedBytes)
 	assert.NotZero(t, w.LatencyMs.P999)
-	assert.Equal(t, []load.Durability{{TierAsked: 3, TierAchieved: 3, CopiesWanted: 2, CopiesDurable: 1, Writes: 12}}, w.Durability)
+	assert.Equal(t, []load.Durability{{TierAsked: 3, TierAchieved: 3, CopiesWanted: 2, CopiesDurable: 1, Writes: 12}},
+		w.Durability)
 	for _, list := range []string{`"errors":[]`, `"retried":[]`} {
 		assert.Contains(t, o.stdout, list, "lists are never null")
 	}
@@ -91,7 +94,9 @@ func TestBench_FailuresAreSaidAndEndWithStatus1(t *testing.T) {
 	})
 	o := c.run("bench", "put", "--requests", "20")
 	assert.Equal(t, exitFailed, o.status)
-	assert.Regexp(t, `tiercel: put: quota_exceeded ×5, the first: put /tmp/bench/\S+: injected \(quota_exceeded, request r-1\)`, o.stderr)
+	assert.Regexp(t,
+		`tiercel: put: quota_exceeded ×5, the first: put /tmp/bench/\S+: injected \(quota_exceeded, request r-1\)`,
+		o.stderr)
 	assert.Regexp(t, `(?m)^put [0-9.]+ 15 5 0 `, lines(o.stdout))
 	assert.Contains(t, o.stdout, "put: errors: quota_exceeded ×5\n")
 	assert.Empty(t, c.server.Files())
@@ -118,7 +123,9 @@ func TestBench_WhereNobodyAnswersNothingIsMeasured(t *testing.T) {
 	assert.Contains(t, o.stderr, "nothing listens at http://127.0.0.1:1; is the server running, and is --server right?")
 	assert.Empty(t, o.stdout)
 
-	c.server.Fault = func(*http.Request) clienttest.Fault { return clienttest.Fault{Status: 401, Code: "unauthenticated"} }
+	c.server.Fault = func(*http.Request) clienttest.Fault {
+		return clienttest.Fault{Status: 401, Code: "unauthenticated"}
+	}
 	o = c.run("bench")
 	assert.Equal(t, exitFailed, o.status)
 	assert.Contains(t, o.stderr, "(unauthenticated)")
@@ -129,7 +136,8 @@ func TestBench_WhereNobodyAnswersNothingIsMeasured(t *testing.T) {
 func TestBench_AfterCtrlCItReportsAndCleansUp(t *testing.T) {
 	for output, said := range map[string]string{
 		"table": "tiercel: interrupted; what was measured until then is reported\n",
-		"json":  `{"error":{"code":"outcome_unknown","message":"interrupted; what was measured until then is reported"}}` + "\n",
+		"json": `{"error":{"code":"outcome_unknown","message":"interrupted; ` +
+			`what was measured until then is reported"}}` + "\n",
 	} {
 		c := newCLI(t)
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -167,17 +175,27 @@ func TestBench_WhatItCouldNotRemoveIsSaid(t *testing.T) {
 	}
 	o := c.run("bench", "put", "--requests", "5")
 	assert.Equal(t, exitFailed, o.status)
-	assert.Regexp(t, `/tmp/bench/\S+/ could not be removed: /tmp/bench/\S+: injected \(permission_denied.*; later, 'tiercel rm -r /tmp/bench/\S+/' does it`, o.stderr)
+	assert.Regexp(t, `/tmp/bench/\S+/ could not be removed: /tmp/bench/\S+: injected \(permission_denied.*; `+
+		`later, 'tiercel rm -r /tmp/bench/\S+/' does it`, o.stderr)
 	assert.Contains(t, o.stdout, "put: 5 writes", "the report is there all the same")
 }
 
 func TestDurabilityLine_SaysWhatAWriteWasWorth(t *testing.T) {
 	for want, d := range map[string]load.Durability{
-		"7 writes in tier 1: 3 of 3 copies durable when acknowledged":                                                                     {TierAsked: 1, TierAchieved: 1, CopiesWanted: 3, CopiesDurable: 3, Writes: 7},
-		"7 writes in tier 2: 1 of 2 copies durable when acknowledged; the others were not, or are not there":                              {TierAsked: 2, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 1, Writes: 7},
-		"7 writes in tier 1: 1 of 3 copies durable when acknowledged; more are not licensed":                                              {TierAsked: 1, TierAchieved: 1, CopiesWanted: 3, CopiesDurable: 1, LimitedBy: "license", Writes: 7},
-		"7 writes in tier 2: 2 of 2 copies durable when acknowledged (tier 1 was asked for)":                                              {TierAsked: 1, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 2, Writes: 7},
-		"7 writes in tier 3: 0 of 1 copies durable when acknowledged; synced after the answer, so a loss of power may take the last ones": {TierAsked: 3, TierAchieved: 3, CopiesWanted: 1, Writes: 7},
+		"7 writes in tier 1: 3 of 3 copies durable when acknowledged": {
+			TierAsked: 1, TierAchieved: 1, CopiesWanted: 3, CopiesDurable: 3, Writes: 7,
+		},
+		"7 writes in tier 2: 1 of 2 copies durable when acknowledged; the others were not, or are not there": {
+			TierAsked: 2, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 1, Writes: 7,
+		},
+		"7 writes in tier 1: 1 of 3 copies durable when acknowledged; more are not licensed": {
+			TierAsked: 1, TierAchieved: 1, CopiesWanted: 3, CopiesDurable: 1, LimitedBy: "license", Writes: 7,
+		},
+		"7 writes in tier 2: 2 of 2 copies durable when acknowledged (tier 1 was asked for)": {
+			TierAsked: 1, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 2, Writes: 7,
+		},
+		"7 writes in tier 3: 0 of 1 copies durable when acknowledged; synced after the answer, " +
+			"so a loss of power may take the last ones": {TierAsked: 3, TierAchieved: 3, CopiesWanted: 1, Writes: 7},
 	} {
 		assert.Equal(t, want, durabilityLine(d))
 	}

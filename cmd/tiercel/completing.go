@@ -52,7 +52,9 @@ func (a *app) asking(what offer) cobra.CompletionFunc {
 }
 
 // workerIDs offers the workers that have not left.
-func workerIDs(ctx context.Context, conn *tiercel.Client, _ *command, _ string) (out []string, _ cobra.ShellCompDirective) {
+func workerIDs(
+	ctx context.Context, conn *tiercel.Client, _ *command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
 	list, err := conn.Workers(ctx)
 	if err != nil {
 		return nil, 0
@@ -65,19 +67,24 @@ func workerIDs(ctx context.Context, conn *tiercel.Client, _ *command, _ string) 
 	return out, 0
 }
 
-func tenantNames(ctx context.Context, conn *tiercel.Client, _ *command, _ string) (out []string, _ cobra.ShellCompDirective) {
+func tenantNames(
+	ctx context.Context, conn *tiercel.Client, _ *command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
 	page, err := conn.Quotas(ctx, "", "")
 	if err != nil {
 		return nil, 0
 	}
 	for _, q := range page.Quotas {
-		out = append(out, cobra.CompletionWithDesc(q.Tenant, counted(int(q.Files), "file")+", "+config.FormatBytes(q.UsedBytes)))
+		out = append(out,
+			cobra.CompletionWithDesc(q.Tenant, counted(int(q.Files), "file")+", "+config.FormatBytes(q.UsedBytes)))
 	}
 	return out, 0
 }
 
 // jobIDs offers the jobs whose state suits the verb.
-func jobIDs(ctx context.Context, conn *tiercel.Client, c *command, _ string) (out []string, _ cobra.ShellCompDirective) {
+func jobIDs(
+	ctx context.Context, conn *tiercel.Client, c *command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
 	list, err := conn.Jobs(ctx, "", "")
 	if err != nil {
 		return nil, 0
@@ -91,7 +98,9 @@ func jobIDs(ctx context.Context, conn *tiercel.Client, c *command, _ string) (ou
 	return out, 0
 }
 
-func linkNames(ctx context.Context, conn *tiercel.Client, _ *command, _ string) (out []string, _ cobra.ShellCompDirective) {
+func linkNames(
+	ctx context.Context, conn *tiercel.Client, _ *command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
 	list, _ := conn.Links(ctx) // without an answer nothing is offered
 	for _, l := range list.Links {
 		out = append(out, cobra.CompletionWithDesc(l.Name, l.Role+", "+l.State))
@@ -100,7 +109,9 @@ func linkNames(ctx context.Context, conn *tiercel.Client, _ *command, _ string) 
 }
 
 // remotePaths offers the files and directories that complete word, one level at a time.
-func remotePaths(ctx context.Context, conn *tiercel.Client, _ *command, word string) (out []string, directive cobra.ShellCompDirective) {
+func remotePaths(
+	ctx context.Context, conn *tiercel.Client, _ *command, word string,
+) (out []string, directive cobra.ShellCompDirective) {
 	if word == "" {
 		word = "/"
 	}

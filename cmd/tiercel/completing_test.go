@@ -13,7 +13,8 @@ import (
 // empty, is being typed. The directive is cobra's: 4 no files, 2 no space.
 func (c *cli) offered(line string) (words, directive string) {
 	c.t.Helper()
-	out := strings.Split(strings.TrimSuffix(c.must(append([]string{"__complete"}, strings.Split(line, " ")...)...), "\n"), "\n")
+	out := strings.Split(strings.TrimSuffix(c.must(append([]string{"__complete"}, strings.Split(line, " ")...)...),
+		"\n"), "\n")
 	for i, word := range out[:len(out)-1] {
 		out[i], _, _ = strings.Cut(word, "\t")
 	}
@@ -26,8 +27,13 @@ func TestCompletion_OffersWhatTheServerKnows(t *testing.T) {
 		c.server.Store(path, "x")
 	}
 	c.server.Say("GET /quotas", said(`{"quotas":[{"tenant":"acme","files":2,"used_bytes":5},{"tenant":"default"}]}`))
-	c.server.Say("GET /cluster/jobs", said(`{"jobs":[{"job_id":"7","kind":"drain","state":"running"},{"job_id":"8","kind":"repair","state":"paused"},{"job_id":"9","kind":"repair","state":"done"}]}`))
-	c.server.Say("GET /cluster/workers", clienttest.Answer{Body: `{"workers":[{"worker_id":"n-aa","state":"healthy"},{"worker_id":"n-gone","state":"left"},{"worker_id":"n-bb","state":"decommissioned"}]}`})
+	c.server.Say("GET /cluster/jobs", said(`{"jobs":[{"job_id":"7","kind":"drain","state":"running"},{"job_id":"8",`+
+		`"kind":"repair","state":"paused"},{"job_id":"9","kind":"repair","state":"done"}]}`))
+	c.server.Say("GET /cluster/workers",
+		clienttest.Answer{
+			Body: `{"workers":[{"worker_id":"n-aa","state":"healthy"},{"worker_id":"n-gone","state":"left"},` +
+				`{"worker_id":"n-bb","state":"decommissioned"}]}`,
+		})
 	const noFiles, noSpace, local = "4", "6", "0"
 	for _, k := range []struct{ line, words, directive string }{
 		{"ls ", "/logs /models/ /only/", noFiles},
@@ -65,9 +71,11 @@ func TestCompletion_OffersWhatTheServerKnows(t *testing.T) {
 func TestCompletion_KnowsTheWordsOfFlagsAndAsksNobody(t *testing.T) {
 	c := newCLI(t)
 	for line, want := range map[string]string{
-		"token create --role ": "read-only read-write admin link", "dev --license-level ": "free standard professional enterprise",
-		"license issue --level ": "free standard professional enterprise", "tier set 1 --disk ": "any nvme ssd hdd default",
-		"bench put ": "get mixed delete",
+		"token create --role ":   "read-only read-write admin link",
+		"dev --license-level ":   "free standard professional enterprise",
+		"license issue --level ": "free standard professional enterprise",
+		"tier set 1 --disk ":     "any nvme ssd hdd default",
+		"bench put ":             "get mixed delete",
 	} {
 		words, _ := c.offered(line)
 		assert.Equal(t, want, words, line)

@@ -23,7 +23,10 @@ func (a *app) completeValues(root *command) {
 		completion.Args = cobra.ArbitraryArgs
 		completion.RunE = func(c *command, args []string) error {
 			if len(args) > 0 {
-				return &usageError{err: fmt.Errorf("there is no completion for %q; there is one for %s", args[0], strings.Join(verbsOf(c), ", "))}
+				return &usageError{
+					err: fmt.Errorf("there is no completion for %q; there is one for %s", args[0],
+						strings.Join(verbsOf(c), ", ")),
+				}
 			}
 			return &usageError{err: errors.New("a shell is missing"), hint: c.UsageString()}
 		}
@@ -36,25 +39,29 @@ func (a *app) completeValues(root *command) {
 	}
 	words := map[string][]string{
 		"output": {"table", "json"}, "tier": {"1", "2", "3"}, "disk-type": {"auto", "nvme", "ssd", "hdd"},
-		"discovery": {"static", "etcd", "consul", "kubernetes"}, "log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
-		"kind":    wordsOf(messages.JobKind_name),
-		"outcome": {"done", "unauthenticated", "permission_denied", "not_found", "license_denied", "invalid_argument", "conflict"},
-		"state":   wordsOf(messages.JobState_name),
-		"role":    {string(model.RoleReadOnly), string(model.RoleReadWrite), string(model.RoleAdmin)},
-		"disk":    {"any", "nvme", "ssd", "hdd", "default"},
+		"discovery": {"static", "etcd", "consul", "kubernetes"}, "log-level": {"debug", "info", "warn", "error"},
+		"log-format": {"text", "json"},
+		"kind":       wordsOf(messages.JobKind_name),
+		"outcome": {"done", "unauthenticated", "permission_denied", "not_found", "license_denied",
+			"invalid_argument", "conflict"},
+		"state": wordsOf(messages.JobState_name),
+		"role":  {string(model.RoleReadOnly), string(model.RoleReadWrite), string(model.RoleAdmin)},
+		"disk":  {"any", "nvme", "ssd", "hdd", "default"},
 	}
 	for _, level := range license.Levels {
 		words["level"] = append(words["level"], string(level))
 	}
 	words["license-level"] = words["level"]
 	if files, _, err := root.Find([]string{"replication", "files"}); err == nil { // other states than those of jobs
-		_ = files.RegisterFlagCompletionFunc("state", cobra.FixedCompletions([]string{"stranded", "damaged", "lost"}, cobra.ShellCompDirectiveNoFileComp))
+		_ = files.RegisterFlagCompletionFunc("state",
+			cobra.FixedCompletions([]string{"stranded", "damaged", "lost"}, cobra.ShellCompDirectiveNoFileComp))
 	}
 	walkCommands(root, func(c *command) {
 		for flag, values := range words {
 			if c.Flags().Lookup(flag) != nil {
 				// An error means that the flag already has a more specific completion.
-				_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+				_ = c.RegisterFlagCompletionFunc(flag,
+					cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 			}
 		}
 		if c.Flags().Lookup("server") != nil { // only client verbs can ask a server

@@ -32,12 +32,14 @@ environment (TIERCEL_…) and a YAML file, which 'config example' prints with co
 Changes, including refused ones, are recorded in the audit log of the node that received
 them (audit/audit.log in its data directory). Run 'tiercel audit --action config' there to
 see them, and 'tiercel audit --help' for more about that log.`,
-		Example: "  tiercel config\n  tiercel config keys\n  tiercel config get placement.weights.latency\n  tiercel config set background_bytes_per_second=100MiB/s rebalance.automatic=false",
-		Args:    wantArgs(0, 0, ""),
-		RunE:    func(c *command, _ []string) error { return a.showConfig(c, &r, "") },
+		Example: "  tiercel config\n  tiercel config keys\n  tiercel config get placement.weights.latency\n" +
+			"  tiercel config set background_bytes_per_second=100MiB/s rebalance.automatic=false",
+		Args: wantArgs(0, 0, ""),
+		RunE: func(c *command, _ []string) error { return a.showConfig(c, &r, "") },
 	}
 	r.addTo(cmd.Flags())
-	cmd.AddCommand(a.showConfigCommand(), a.getConfigCommand(), a.setConfigCommand(), a.configKeysCommand(), a.configExampleCommand())
+	cmd.AddCommand(a.showConfigCommand(), a.getConfigCommand(), a.setConfigCommand(), a.configKeysCommand(),
+		a.configExampleCommand())
 	return cmd
 }
 
@@ -67,7 +69,9 @@ error. 'tiercel config keys' lists the keys.`,
 
 // showConfig prints all keys, or the value of one.
 func (a *app) showConfig(c *command, r *remote, key string) error {
-	_, answer, err := fetch(a, c, r, func(ctx context.Context, conn *tiercel.Client) (api.Config, error) { return conn.Config(ctx) })
+	_, answer, err := fetch(a, c, r, func(ctx context.Context, conn *tiercel.Client) (api.Config, error) {
+		return conn.Config(ctx)
+	})
 	if err != nil || r.output == "json" && key == "" {
 		return a.orJSON(answer, err)
 	}
@@ -80,7 +84,9 @@ func (a *app) showConfig(c *command, r *remote, key string) error {
 	}
 	value, known := values[key]
 	if !known {
-		return &usageError{err: fmt.Errorf("there is no key %q%s", key, nearSettings(key, slices.Sorted(maps.Keys(values))))}
+		return &usageError{
+			err: fmt.Errorf("there is no key %q%s", key, nearSettings(key, slices.Sorted(maps.Keys(values)))),
+		}
 	}
 	if why := idle[key]; why != "" { // on standard error, so that scripts get only the value
 		fmt.Fprintf(a.stderr, "note: %s is %v and has no effect: %s\n", key, value, why)
@@ -125,7 +131,8 @@ func settingsOf(answer json.RawMessage) (values map[string]any, idle map[string]
 	delete(values, "without_effect") // no setting
 	idle = make(map[string]string)
 	for _, w := range doc.WithoutEffect {
-		idle[w.Key] = fmt.Sprintf("%s needs the licence level %s, and this cluster has %s", license.Feature(w.Feature).Title(), w.Level, w.Current)
+		idle[w.Key] = fmt.Sprintf("%s needs the licence level %s, and this cluster has %s",
+			license.Feature(w.Feature).Title(), w.Level, w.Current)
 	}
 	return values, idle, nil
 }

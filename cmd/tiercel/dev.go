@@ -27,8 +27,9 @@ the hashes of all tokens. 'tiercel token create --file DIR/tokens.yaml' makes mo
 
 With --sites 2 it starts two clusters of --nodes each, and links all files of the default
 tenant from the first to the second (see 'tiercel link --help').`,
-		Example: "  tiercel dev --nodes 5\n  tiercel dev --nodes 3 --data-dir /tmp/three --heartbeat-interval 1s\n  tiercel dev --nodes 2 --license-level standard\n  tiercel dev --tls\n  tiercel dev --sites 2 --nodes 3",
-		Args:    wantArgs(0, 0, ""),
+		Example: "  tiercel dev --nodes 5\n  tiercel dev --nodes 3 --data-dir /tmp/three --heartbeat-interval 1s\n" +
+			"  tiercel dev --nodes 2 --license-level standard\n  tiercel dev --tls\n  tiercel dev --sites 2 --nodes 3",
+		Args: wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
 			switch {
 			case opt.Nodes < 1 || opt.Nodes > dev.MaxNodes:
@@ -56,10 +57,13 @@ tenant from the first to the second (see 'tiercel link --help').`,
 	flags.IntVar(&opt.Nodes, "nodes", 3, "how many nodes")
 	flags.IntVar(&sites, "sites", 1, "how many clusters: 1, or 2 that are linked")
 	flags.StringVar(&opt.Dir, "data-dir", "./tiercel-dev", "`DIR` for data and logs")
-	flags.BoolVar(&opt.TLS, "tls", false, "with an authority and certificates (certs/), and tokens (tokens.yaml, the admin's in admin.token), made in --data-dir")
+	flags.BoolVar(&opt.TLS, "tls", false, "with an authority and certificates (certs/), and tokens (tokens.yaml, "+
+		"the admin's in admin.token), made in --data-dir")
 	flags.DurationVar(&opt.Heartbeat, "heartbeat-interval", 500*time.Millisecond, "between workers' heartbeats")
-	flags.DurationVar(&opt.MasterInterval, "master-heartbeat-interval", 500*time.Millisecond, "between voters' heartbeats")
-	flags.StringVar(&level, "license-level", "enterprise", "`LEVEL` of the development licence: free, standard, professional or enterprise")
+	flags.DurationVar(&opt.MasterInterval, "master-heartbeat-interval", 500*time.Millisecond,
+		"between voters' heartbeats")
+	flags.StringVar(&level, "license-level", "enterprise",
+		"`LEVEL` of the development licence: free, standard, professional or enterprise")
 	flags.StringVar(&file, "license", "", "`FILE` with a licence to run under instead")
 	return cmd
 }

@@ -57,9 +57,10 @@ of the tier takes writes.`,
 			if asked != model.TierUnset {
 				tier = strconv.Itoa(int(asked))
 			}
-			answer, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Explanation, error) {
-				return conn.Explain(ctx, args[0], bytes, tier, from)
-			})
+			answer, raw, err := fetch(a, c, &r,
+				func(ctx context.Context, conn *tiercel.Client) (api.Explanation, error) {
+					return conn.Explain(ctx, args[0], bytes, tier, from)
+				})
 			if from != "" && err != nil && strings.Contains(tiercel.Message(err), fmt.Sprintf("worker %q", from)) {
 				return &usageError{err: fmt.Errorf(
 					"--from %q is not a worker of this cluster; 'tiercel workers' lists them", from)}
@@ -73,7 +74,8 @@ of the tier takes writes.`,
 	r.addTo(cmd.Flags())
 	aboutFiles(cmd.Flags())
 	cmd.Flags().StringVar(&size, "size", "", "`SIZE` that must fit, such as 2GiB")
-	cmd.Flags().StringVar(&tier, "tier", "", "as if `TIER` were asked for: 1 or critical, 2 or important, 3 or rebuildable")
+	cmd.Flags().StringVar(&tier, "tier", "",
+		"as if `TIER` were asked for: 1 or critical, 2 or important, 3 or rebuildable")
 	cmd.Flags().StringVar(&from, "from", "", "as seen from this `WORKER`")
 	return cmd
 }
@@ -89,7 +91,8 @@ func (e *explanation) print(out io.Writer) error {
 		_, err := fmt.Fprintln(out, "\nthere is no file at "+e.Path)
 		return err
 	}
-	fmt.Fprintf(out, "\nthe file at %s, version %d, %s, is in tier %d: %s\n", e.Path, e.Current.Version, config.FormatBytes(e.Current.SizeBytes), e.Current.Tier, e.Current.TierReason)
+	fmt.Fprintf(out, "\nthe file at %s, version %d, %s, is in tier %d: %s\n", e.Path, e.Current.Version,
+		config.FormatBytes(e.Current.SizeBytes), e.Current.Tier, e.Current.TierReason)
 	if len(e.Current.Volumes) == 0 {
 		_, err := fmt.Fprintln(out, "it has no content that a volume would hold")
 		return err
@@ -105,13 +108,15 @@ func (e *explanation) printWorkers(out io.Writer) error {
 		if len(e.Choice) > 0 {
 			fmt.Fprintf(out, "a write goes to %s\n", strings.Join(e.Choice, ", "))
 		}
-		_, err := fmt.Fprintln(out, "the scores of the workers and the open volumes are not shown: how full and how busy they are\n"+
-			"is the sum over all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one")
+		_, err := fmt.Fprintln(out,
+			"the scores of the workers and the open volumes are not shown: how full and how busy they are\n"+
+				"is the sum over all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one")
 		return err
 	}
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	w := e.Weights
-	fmt.Fprintf(t, "WORKER\tFREE ×%.2f\tDISK ×%.2f\tLOAD ×%.2f\tLATENCY ×%.2f\tOPEN\tSCORE\tCHOSEN\n", w.FreeCapacity, w.DiskType, w.IOLoad, w.Latency)
+	fmt.Fprintf(t, "WORKER\tFREE ×%.2f\tDISK ×%.2f\tLOAD ×%.2f\tLATENCY ×%.2f\tOPEN\tSCORE\tCHOSEN\n", w.FreeCapacity,
+		w.DiskType, w.IOLoad, w.Latency)
 	for _, k := range e.Workers {
 		verdict, refusal := "", text(k.Refusal)
 		switch {
@@ -132,7 +137,8 @@ func (e *explanation) printWorkers(out io.Writer) error {
 		if verdict == "" && k.Detail != "" {
 			verdict = "no: " + k.Detail
 		}
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f\t%s\n", k.WorkerID, k.Terms.FreeCapacity, k.Terms.DiskType, k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score, verdict)
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f\t%s\n", k.WorkerID, k.Terms.FreeCapacity, k.Terms.DiskType,
+			k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score, verdict)
 	}
 	return t.Flush()
 }
@@ -150,7 +156,8 @@ func (e *explanation) printOpen(out io.Writer) {
 	}
 	if len(places) > 0 {
 		what := "a write goes now to one of"
-		if len(e.Workers) > 0 && !slices.ContainsFunc(e.Workers, func(k api.ScoredWorker) bool { return k.Place != nil }) {
+		if len(e.Workers) > 0 &&
+			!slices.ContainsFunc(e.Workers, func(k api.ScoredWorker) bool { return k.Place != nil }) {
 			what = "no worker can take it as the tier requires; the open volumes are"
 		}
 		fmt.Fprintln(out, "\n"+what)

@@ -20,7 +20,8 @@ func TestGet_WhatIsNotThereIsNoWrongUsage(t *testing.T) {
 	for _, missing := range []string{"/nope", "/nope/"} {
 		o := c.run("get", missing, "-")
 		assert.Equal(t, exitFailed, o.status)
-		assert.Equal(t, "tiercel: get "+missing+": there is no file of this name, and none below it (not_found)\n", o.stderr)
+		assert.Equal(t, "tiercel: get "+missing+": there is no file of this name, and none below it (not_found)\n",
+			o.stderr)
 		assert.Empty(t, o.stdout)
 	}
 	o := c.run("get", "/dir", "-")
@@ -30,10 +31,14 @@ func TestGet_WhatIsNotThereIsNoWrongUsage(t *testing.T) {
 
 func TestGet_OfWhoIsNotLetInSaysWhatToGive(t *testing.T) {
 	c := newCLI(t)
-	c.server.Fault = func(*http.Request) clienttest.Fault { return clienttest.Fault{Status: 401, Code: "unauthenticated"} }
+	c.server.Fault = func(*http.Request) clienttest.Fault {
+		return clienttest.Fault{Status: 401, Code: "unauthenticated"}
+	}
 	for want, verbs := range map[string][][]string{
-		"a token is needed; give one with --token, or in TIERCEL_TOKEN (unauthenticated)\n":                                   {{"get", "/x", "-"}, {"mv", "/x", "/y"}},
-		"the token given (--token, or TIERCEL_TOKEN) is not one that the server knows, or it has expired (unauthenticated)\n": {{"get", "/x", "-", "--token", "t"}},
+		"a token is needed; give one with --token, or in TIERCEL_TOKEN (unauthenticated)\n": {{"get", "/x", "-"},
+			{"mv", "/x", "/y"}},
+		"the token given (--token, or TIERCEL_TOKEN) is not one that the server knows, " +
+			"or it has expired (unauthenticated)\n": {{"get", "/x", "-", "--token", "t"}},
 	} {
 		for _, verb := range verbs {
 			o := c.run(verb...)
@@ -65,14 +70,20 @@ func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
 		status int
 		want   failure
 	}{
-		{"get /nothing . -o json", clienttest.Fault{}, exitFailed, failureOf("not_found", "get /nothing: there is no file of this name, and none below it")},
+		{"get /nothing . -o json", clienttest.Fault{}, exitFailed,
+			failureOf("not_found", "get /nothing: there is no file of this name, and none below it")},
 		{"status --output=json", full, exitFailed, failureOf("quota_exceeded", "status: injected")},
-		{"rm /there /nothing -ojson", clienttest.Fault{}, exitFailed, failureOf("not_found", "/nothing: there is no such file (not_found)")},
-		{"put " + missing + " " + missing + "2 /d/ -o json", clienttest.Fault{}, exitFailed, failureOf("internal", "2 files failed; the first: ")},
+		{"rm /there /nothing -ojson", clienttest.Fault{}, exitFailed,
+			failureOf("not_found", "/nothing: there is no such file (not_found)")},
+		{"put " + missing + " " + missing + "2 /d/ -o json", clienttest.Fault{}, exitFailed,
+			failureOf("internal", "2 files failed; the first: ")},
 		{"tier set 9 -o json", clienttest.Fault{}, exitUsage, failureOf("invalid_argument", `TIER "9" is not 1`)},
-		{"put --teir 1 a /b -o json", clienttest.Fault{}, exitUsage, failureOf("invalid_argument", "unknown flag: --teir; did you mean --tier?")},
-		{"frobnicate --output json", clienttest.Fault{}, exitUsage, failureOf("invalid_argument", `unknown command "frobnicate"`)},
-		{"fsck -o json --data-dir " + t.TempDir(), clienttest.Fault{}, exitFailed, failureOf("", "this is no data directory")},
+		{"put --teir 1 a /b -o json", clienttest.Fault{}, exitUsage,
+			failureOf("invalid_argument", "unknown flag: --teir; did you mean --tier?")},
+		{"frobnicate --output json", clienttest.Fault{}, exitUsage,
+			failureOf("invalid_argument", `unknown command "frobnicate"`)},
+		{"fsck -o json --data-dir " + t.TempDir(), clienttest.Fault{}, exitFailed,
+			failureOf("", "this is no data directory")},
 	} {
 		refused = k.fault
 		o := c.run(strings.Fields(k.line)...)
@@ -89,9 +100,11 @@ func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
 	}
 	refused = full
 	c.environ = append(c.environ, "TIERCEL_OUTPUT=json")
-	assert.JSONEq(t, `{"error":{"code":"quota_exceeded","message":"status: injected","request_id":"r-1","details":{"limit_bytes":"5"}}}`, c.run("status").stderr)
+	assert.JSONEq(t, `{"error":{"code":"quota_exceeded","message":"status: `+
+		`injected","request_id":"r-1","details":{"limit_bytes":"5"}}}`, c.run("status").stderr)
 	assert.Contains(t, c.run("status", "-o", "table").stderr, "tiercel: status: injected (quota_exceeded")
-	assert.Contains(t, c.run("version", "--output", "xml").stderr, "tiercel: --output", "of a verb that asks nobody the environment says nothing")
+	assert.Contains(t, c.run("version", "--output", "xml").stderr, "tiercel: --output",
+		"of a verb that asks nobody the environment says nothing")
 }
 
 func failureOf(code, message string) (f failure) {

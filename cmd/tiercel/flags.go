@@ -32,8 +32,11 @@ type remote struct {
 }
 
 func (r *remote) addTo(flags *pflag.FlagSet) {
-	flags.StringVar(&r.server, "server", defaultServer, "`URL` of a node, or of several with commas between: when one does not answer, another is asked; also TIERCEL_SERVER")
-	flags.StringVar(&r.tenant, "tenant", "", "`TENANT` whose files are meant (default: the server's); also TIERCEL_TENANT")
+	flags.StringVar(&r.server, "server", defaultServer,
+		"`URL` of a node, or of several with commas between: when one does not answer, another is asked; "+
+			"also TIERCEL_SERVER")
+	flags.StringVar(&r.tenant, "tenant", "",
+		"`TENANT` whose files are meant (default: the server's); also TIERCEL_TENANT")
 	flags.Lookup("tenant").Hidden = true // see aboutFiles
 	r.access.addTo(flags)
 	addOutput(flags, &r.output)
@@ -52,7 +55,8 @@ func (r *remote) addJobs(flags *pflag.FlagSet) {
 }
 
 func addOutput(flags *pflag.FlagSet, output *string) {
-	flags.StringVarP(output, "output", "o", "table", "`FORM` of the result: table or json; verbs that call a server also read TIERCEL_OUTPUT")
+	flags.StringVarP(output, "output", "o", "table",
+		"`FORM` of the result: table or json; verbs that call a server also read TIERCEL_OUTPUT")
 }
 
 func checkOutput(output string) error {
@@ -75,7 +79,8 @@ func (a *app) connect(c *command, r *remote) (*tiercel.Client, error) {
 var clientWords = strings.NewReplacer(
 	"in Options.Server", "with --server", "Options.Server", "--server", "Options.Timeout", "--timeout",
 	"in Options.Authorities", "with --tls-ca", "Options.Certificate", "--tls-cert and --tls-key",
-	"in Options.Token", "with --token, or in TIERCEL_TOKEN", "of Options.Token", "of --token (or TIERCEL_TOKEN)", "Options.Token", "--token, or TIERCEL_TOKEN",
+	"in Options.Token", "with --token, or in TIERCEL_TOKEN", "of Options.Token",
+	"of --token (or TIERCEL_TOKEN)", "Options.Token", "--token, or TIERCEL_TOKEN",
 	"look with List", "look with tiercel ls",
 	"/cluster/workers lists them", "'tiercel workers' lists them",
 	"/cluster/jobs lists them", "'tiercel jobs' lists them",
@@ -92,7 +97,11 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 		return tiercel.Options{}, err
 	}
 	if tenant := c.Flags().Lookup("tenant"); tenant != nil && tenant.Changed && tenant.Hidden {
-		return tiercel.Options{}, &usageError{err: fmt.Errorf("--tenant chooses whose files are meant, and '%s' is not about the files of one tenant; leave it out%s", c.CommandPath(), tenantElsewhere(c))}
+		return tiercel.Options{}, &usageError{
+			err: fmt.Errorf(
+				"--tenant chooses whose files are meant, and '%s' is not about the files of one tenant; leave it out%s",
+				c.CommandPath(), tenantElsewhere(c)),
+		}
 	}
 	if r.timeout <= 0 {
 		return tiercel.Options{}, &usageError{err: fmt.Errorf("--timeout %s must be greater than zero", r.timeout)}
@@ -100,7 +109,10 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 	if c.Flags().Lookup("jobs") != nil && (r.jobs < 1 || r.jobs > maxJobs) {
 		return tiercel.Options{}, &usageError{err: fmt.Errorf("--jobs %d is not between 1 and %d", r.jobs, maxJobs)}
 	}
-	o := tiercel.Options{Server: r.server, Learn: true, Tenant: r.tenant, Timeout: r.timeout, Conns: r.jobs, UserAgent: "tiercel-cli", Words: clientWords}
+	o := tiercel.Options{
+		Server: r.server, Learn: true, Tenant: r.tenant, Timeout: r.timeout, Conns: r.jobs, UserAgent: "tiercel-cli",
+		Words: clientWords,
+	}
 	if !r.quiet {
 		o.OnRetry = (&retryNote{a: a}).note
 	}
@@ -108,7 +120,8 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 		return o, err
 	}
 	if o.Token != "" && !r.quiet && inClear(o.Server) {
-		a.complain("warning: the token goes to " + o.Server + " without TLS, and others on the way can read it; use https:// (see 'tiercel certs --help')")
+		a.complain("warning: the token goes to " + o.Server +
+			" without TLS, and others on the way can read it; use https:// (see 'tiercel certs --help')")
 	}
 	return o, nil
 }
@@ -134,7 +147,9 @@ func newClient(o tiercel.Options) (*tiercel.Client, error) {
 
 // inClear reports whether traffic to any of the servers leaves this machine unencrypted.
 func inClear(servers string) bool {
-	return slices.ContainsFunc(strings.Split(servers, ","), func(server string) bool { return oneInClear(strings.TrimSpace(server)) })
+	return slices.ContainsFunc(strings.Split(servers, ","), func(server string) bool {
+		return oneInClear(strings.TrimSpace(server))
+	})
 }
 
 func oneInClear(server string) bool {

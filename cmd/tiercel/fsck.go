@@ -123,10 +123,12 @@ func (a *app) fsckTable(r *fsck.Report) {
 	if withCatalog(r) {
 		orphaned = config.FormatBytes(r.OrphanedBytes) + " of it orphaned, "
 	}
-	row("volumes", "%d with %s, %s%s behind the last record", r.Volumes, config.FormatBytes(r.VolumeBytes), orphaned, config.FormatBytes(r.TailBytes))
+	row("volumes", "%d with %s, %s%s behind the last record", r.Volumes, config.FormatBytes(r.VolumeBytes), orphaned,
+		config.FormatBytes(r.TailBytes))
 	row("files", "%s", fsckFiles(r))
 	if r.ElsewhereFiles+r.OwnElsewhere > 0 {
-		row("elsewhere", "%s, and %d of Tiercel itself, have content on other nodes only", counted(int(r.ElsewhereFiles), "file"), r.OwnElsewhere)
+		row("elsewhere", "%s, and %d of Tiercel itself, have content on other nodes only",
+			counted(int(r.ElsewhereFiles), "file"), r.OwnElsewhere)
 	}
 	switch {
 	case r.Incomplete != "" && r.ProblemsCounted == 0:

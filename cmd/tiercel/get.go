@@ -52,7 +52,9 @@ were at one moment, whatever is written meanwhile.`,
 			}
 			defer conn.Close()
 			if args[1] == "-" && r.output == "json" {
-				return &usageError{err: errors.New("standard output cannot take both the file (-) and a result (--output json)")}
+				return &usageError{
+					err: errors.New("standard output cannot take both the file (-) and a result (--output json)"),
+				}
 			}
 			progress, stop := a.watchProgress(r.quiet, "fetching")
 			sum, err := transfer.Get(c.Context(), conn, args[0], args[1],

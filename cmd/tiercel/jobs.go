@@ -44,21 +44,26 @@ exit status is 1 when one was cancelled or had to leave something out.`,
 				id = args[0]
 			}
 			if (w.on || id != "") && kind+state != "" {
-				return &usageError{err: errors.New("--kind and --state filter the list; they cannot be used with an ID or --watch")}
+				return &usageError{
+					err: errors.New("--kind and --state filter the list; they cannot be used with an ID or --watch"),
+				}
 			}
 			if id != "" {
 				if err := checkJobID(id); err != nil {
 					return err
 				}
 			}
-			if err := errors.Join(oneOf("kind", kind, messages.JobKind_value, messages.JobKind_name), oneOf("state", state, messages.JobState_value, messages.JobState_name)); err != nil {
+			if err := errors.Join(oneOf("kind", kind, messages.JobKind_value, messages.JobKind_name),
+				oneOf("state", state, messages.JobState_value, messages.JobState_name)); err != nil {
 				return &usageError{err: err}
 			}
 			switch {
 			case w.on:
 				return a.watchJobs(c, &r, &w, id)
 			case id != "":
-				return a.showJob(c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Job, error) { return conn.Job(ctx, id) })
+				return a.showJob(c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Job, error) {
+					return conn.Job(ctx, id)
+				})
 			}
 			return a.listJobs(c, &r, kind, state, all || kind+state != "")
 		},
@@ -67,7 +72,8 @@ exit status is 1 when one was cancelled or had to leave something out.`,
 	w.addTo(cmd.Flags())
 	cmd.Flags().StringVar(&kind, "kind", "", "only of this `KIND`: "+strings.Join(wordsOf(messages.JobKind_name), ", "))
 	cmd.Flags().BoolVar(&all, "all", false, "include finished jobs")
-	cmd.Flags().StringVar(&state, "state", "", "only in this `STATE`: "+strings.Join(wordsOf(messages.JobState_name), ", "))
+	cmd.Flags().StringVar(&state, "state", "",
+		"only in this `STATE`: "+strings.Join(wordsOf(messages.JobState_name), ", "))
 	cmd.AddCommand(
 		a.changeJobCommand("pause", "Let a job rest; 'jobs resume' lets it go on"),
 		a.changeJobCommand("resume", "Let a paused job go on"),
@@ -84,7 +90,10 @@ func (a *app) listJobs(c *command, r *remote, kind, state string, all bool) erro
 		return a.orJSON(raw, err)
 	}
 	if list.Unchecked {
-		trouble{"there is no master, so no job is running; this is the last state known to this node", "see 'tiercel status'"}.print(a.stdout)
+		trouble{
+			"there is no master, so no job is running; this is the last state known to this node",
+			"see 'tiercel status'",
+		}.print(a.stdout)
 	}
 	shown := jobsOf(list.Jobs)
 	if !all {

@@ -61,7 +61,8 @@ func (j *job) amount() string {
 	p := &j.Progress
 	switch {
 	case p.TotalBytes > 0:
-		return fmt.Sprintf("%.1f %%, %s of %s", p.Percent, config.FormatBytes(p.DoneBytes), config.FormatBytes(p.TotalBytes))
+		return fmt.Sprintf("%.1f %%, %s of %s", p.Percent, config.FormatBytes(p.DoneBytes),
+			config.FormatBytes(p.TotalBytes))
 	case p.TotalItems > 0:
 		return fmt.Sprintf("%.1f %%, %d of %d items", p.Percent, p.DoneItems, p.TotalItems)
 	case j.State == "done":
@@ -89,7 +90,8 @@ func printJobs(out io.Writer, jobs []job) error {
 				left = seconds(*j.EtaSeconds)
 			}
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", j.JobID, j.Kind, j.State, of, j.amount(), speed, left, j.Cause)
+		fmt.Fprintf(t,
+			"%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", j.JobID, j.Kind, j.State, of, j.amount(), speed, left, j.Cause)
 	}
 	return t.Flush()
 }
@@ -124,7 +126,8 @@ func (j *job) next() string {
 	if j.Kind != "drain" || j.State != "done" || len(j.Quarantined) > 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s holds nothing any more: 'tiercel workers remove %s' takes it out of the cluster, 'tiercel drain %s --cancel' gives it new content again",
+	return fmt.Sprintf("%s holds nothing any more: 'tiercel workers remove %s' takes it out of the cluster, "+
+		"'tiercel drain %s --cancel' gives it new content again",
 		j.Subject, j.Subject, j.Subject)
 }
 
@@ -132,7 +135,8 @@ func printMoves(out io.Writer, moves []api.Move) error {
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "VOLUME\tFROM\tTO\tSIZE\tWHY")
 	for _, m := range moves {
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.VolumeID, orDash(m.From), orDash(m.To), config.FormatBytes(m.Bytes), m.Why)
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.VolumeID, orDash(m.From), orDash(m.To),
+			config.FormatBytes(m.Bytes), m.Why)
 	}
 	return t.Flush()
 }
@@ -168,7 +172,8 @@ func (p *plan) print(out io.Writer) error {
 	if p.EstimateSeconds != nil {
 		took = ", in about " + seconds(*p.EstimateSeconds)
 	}
-	_, err := fmt.Fprintf(out, "%s planned, %s%s\n", counted(int(p.PlanItems), "volume move"), config.FormatBytes(p.PlanBytes), took)
+	_, err := fmt.Fprintf(out, "%s planned, %s%s\n", counted(int(p.PlanItems), "volume move"),
+		config.FormatBytes(p.PlanBytes), took)
 	return err
 }
 
@@ -208,7 +213,9 @@ func parseRate(flag, text string) (int64, error) {
 		return 0, &usageError{err: fmt.Errorf("--%s: %w", flag, err)}
 	}
 	if n == 0 {
-		return 0, &usageError{err: fmt.Errorf("--%s must be greater than zero; leave it out for the cluster's own limit", flag)}
+		return 0, &usageError{
+			err: fmt.Errorf("--%s must be greater than zero; leave it out for the cluster's own limit", flag),
+		}
 	}
 	return n, nil
 }

@@ -44,7 +44,10 @@ is for each of them.`,
 
 // startCommand completes a verb that starts a job and takes no arguments. start sends the request; its limit is in
 // bytes a second, 0: none was given. dryRun becomes the flag --dry-run; nil: the job has none.
-func (a *app) startCommand(cmd *command, dryRun *bool, start func(ctx context.Context, conn *tiercel.Client, limit int64) (tiercel.Started, error)) *command {
+func (a *app) startCommand(
+	cmd *command, dryRun *bool,
+	start func(ctx context.Context, conn *tiercel.Client, limit int64) (tiercel.Started, error),
+) *command {
 	var (
 		r     remote
 		w     watch
@@ -75,7 +78,8 @@ func (a *app) startCommand(cmd *command, dryRun *bool, start func(ctx context.Co
 	if dryRun != nil {
 		cmd.Flags().BoolVar(dryRun, "dry-run", false, "only say what would move")
 	}
-	cmd.Flags().StringVar(&limit, "limit", "", "at most this `RATE`, such as 50MiB/s, below the cluster's own limit; a job that runs already gets it")
+	cmd.Flags().StringVar(&limit, "limit", "",
+		"at most this `RATE`, such as 50MiB/s, below the cluster's own limit; a job that runs already gets it")
 	return cmd
 }
 
@@ -102,13 +106,14 @@ take new content again; moved copies do not move back.`,
 			if dryRun && cancel || (dryRun || cancel) && w.on {
 				return &usageError{err: errors.New("only one of --dry-run, --cancel and --watch can be given")}
 			}
-			answer, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (tiercel.Started, error) {
-				if cancel {
-					ended, err := conn.CancelDrain(ctx, args[0])
-					return tiercel.Started{Job: ended}, err
-				}
-				return conn.Drain(ctx, args[0], dryRun)
-			})
+			answer, raw, err := fetch(a, c, &r,
+				func(ctx context.Context, conn *tiercel.Client) (tiercel.Started, error) {
+					if cancel {
+						ended, err := conn.CancelDrain(ctx, args[0])
+						return tiercel.Started{Job: ended}, err
+					}
+					return conn.Drain(ctx, args[0], dryRun)
+				})
 			switch {
 			case err != nil:
 				return err

@@ -25,7 +25,8 @@ func aJob(state, done string) string {
 	 "eta_seconds":4.2,"bytes_per_second":2048,"blockers":` + blockers + `,"quarantined":[],"moves":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 drains"}]}`
 }
 
-const aPlan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":2048,"why":"n-1 is fuller"}],"plan_bytes":1048576,"plan_items":3,"estimate_seconds":61,"blockers":["n-3 is away"]}`
+const aPlan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":2048,"why":"n-1 is fuller"}],` +
+	`"plan_bytes":1048576,"plan_items":3,"estimate_seconds":61,"blockers":["n-3 is away"]}`
 
 // lines collapses runs of spaces, so that tests do not count them.
 func lines(text string) string {
@@ -49,7 +50,8 @@ in the way: n-3 is away
 	assert.JSONEq(t, `{"dry_run":true}`, c.server.Asked[0].Body)
 	assert.JSONEq(t, `{"dry_run":false,"bandwidth_limit_bytes_per_second":52428800}`, c.server.Asked[1].Body)
 
-	c.server.Say("POST /cluster/rebalance", said(`{"plan":[],"plan_items":0,"blockers":[],"warnings":["two stay"]}`), clienttest.Answer{Status: 409, Body: "conflict"})
+	c.server.Say("POST /cluster/rebalance", said(`{"plan":[],"plan_items":0,"blockers":[],"warnings":["two stay"]}`),
+		clienttest.Answer{Status: 409, Body: "conflict"})
 	assert.Equal(t, "nothing would move\nwarning: two stay\n", c.must("rebalance"))
 	o := c.run("rebalance")
 	assert.Equal(t, exitFailed, o.status)
@@ -59,7 +61,8 @@ in the way: n-3 is away
 func TestWatch_FollowsAJobToItsEndWithALineForEachChange(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("POST /cluster/workers/n-1/drain", clienttest.Answer{Status: 202, Body: aJob("running", "0")})
-	c.server.Say("GET /cluster/jobs/9", said(aJob("running", "0")), said(aJob("running", "0")), said(aJob("paused", "1024")), said(aJob("done", "4096")))
+	c.server.Say("GET /cluster/jobs/9", said(aJob("running", "0")), said(aJob("running", "0")),
+		said(aJob("paused", "1024")), said(aJob("done", "4096")))
 	assert.Equal(t, `drain 9 of n-1: running, 25.0 %, 0 B of 4.0 KiB, 2.0 KiB/s, 4s left; waits: n-2 is full
 drain 9 of n-1: paused, 25.0 %, 1.0 KiB of 4.0 KiB; waits: n-2 is full
 drain 9 of n-1: done, 25.0 %, 4.0 KiB of 4.0 KiB
@@ -80,7 +83,8 @@ n-1 holds nothing any more: 'tiercel workers remove n-1' takes it out of the clu
 
 func TestWatch_AJobThatLeavesSomethingIsNoSuccess(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/jobs/9", said(`{"job_id":"9","kind":"scrub","state":"done","blockers":["1 damaged copies were found on n-1"]}`))
+	c.server.Say("GET /cluster/jobs/9",
+		said(`{"job_id":"9","kind":"scrub","state":"done","blockers":["1 damaged copies were found on n-1"]}`))
 	o := c.run("jobs", "9", "--watch")
 	assert.Equal(t, exitFailed, o.status)
 	assert.Contains(t, o.stderr, "scrub 9: it has ended, and leaves: 1 damaged copies were found on n-1")
@@ -109,7 +113,9 @@ func TestWatch_WithoutAnIDFollowsAllThatHaveNotEnded(t *testing.T) {
 	c := newCLI(t)
 	list := func(jobs ...string) clienttest.Answer { return said(`{"jobs":[` + strings.Join(jobs, ",") + `]}`) }
 	old := `{"job_id":"1","kind":"repair","state":"cancelled"}`
-	c.server.Say("GET /cluster/jobs", list(aJob("running", "1"), old), list(strings.Replace(aJob("done", "4096"), `"quarantined":[]`, `"quarantined":[{"volume_id":5,"reason":"damaged"}]`, 1), old))
+	c.server.Say("GET /cluster/jobs", list(aJob("running", "1"), old),
+		list(strings.Replace(aJob("done", "4096"), `"quarantined":[]`,
+			`"quarantined":[{"volume_id":5,"reason":"damaged"}]`, 1), old))
 	o := c.run("jobs", "--watch", "--every", "10ms")
 	assert.Equal(t, exitFailed, o.status, "something was set aside")
 	assert.Contains(t, o.stderr, "1 item could not be done")
@@ -139,7 +145,9 @@ func TestJobBar_ShowsTheSumOfTheJobs(t *testing.T) {
 
 func TestJobs_AreListedShownAndSteered(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/jobs", said(`{"jobs":[`+aJob("running", "1024")+`,{"job_id":"7","kind":"adapt","state":"done","tier":2,"cause":"copies changed"}]}`))
+	c.server.Say("GET /cluster/jobs",
+		said(`{"jobs":[`+aJob("running", "1024")+
+			`,{"job_id":"7","kind":"adapt","state":"done","tier":2,"cause":"copies changed"}]}`))
 	c.server.Say("GET /cluster/jobs/9", said(aJob("running", "1024")))
 	c.server.Say("POST /cluster/jobs/9/pause", said(aJob("paused", "1024")))
 	c.server.Say("GET /cluster/jobs/8", clienttest.Answer{Status: 404, Body: "not_found"})

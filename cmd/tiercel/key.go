@@ -59,7 +59,9 @@ lines that a shell can set as variables of its environment.`,
 			case k.Name == "":
 				return &usageError{err: errors.New("give the key a --name, which goes into logs")}
 			case (k.Tenant != "") == k.Cluster:
-				return &usageError{err: errors.New("give either --tenant TENANT, to bind the key to one tenant, or --cluster")}
+				return &usageError{
+					err: errors.New("give either --tenant TENANT, to bind the key to one tenant, or --cluster"),
+				}
 			}
 			if k.Access, k.Secret, err = access.NewKey(rand.Reader); err != nil {
 				return err
@@ -72,7 +74,8 @@ lines that a shell can set as variables of its environment.`,
 			}
 			if output == "json" {
 				return a.printJSON(map[string]any{
-					"name": k.Name, "role": k.Role, "tenant": k.Tenant, "cluster": k.Cluster, "file": file, "access_key": k.Access, "secret_key": k.Secret,
+					"name": k.Name, "role": k.Role, "tenant": k.Tenant, "cluster": k.Cluster, "file": file,
+					"access_key": k.Access, "secret_key": k.Secret,
 				})
 			}
 			a.complain(fmt.Sprintf("added %s to %s", k.Name, file))
@@ -86,7 +89,8 @@ lines that a shell can set as variables of its environment.`,
 	flags.StringVar(&role, "role", "", "`ROLE`: read-only, read-write or admin")
 	flags.StringVar(&k.Tenant, "tenant", "", "bound to this `TENANT`")
 	flags.BoolVar(&k.Cluster, "cluster", false, "bound to the cluster: the files of the default tenant")
-	flags.StringVar(&expires, "expires", "", "`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
+	flags.StringVar(&expires, "expires", "",
+		"`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
 	addOutput(flags, &output)
 	return cmd
 }
@@ -134,7 +138,8 @@ func (a *app) revokeKeyCommand() *command {
 	var file, output string
 	cmd := &command{
 		Use: "revoke NAME", Short: "Take a key out of the file; servers that read it refuse the key within seconds",
-		Long:    "Removes the key of that name from the file. Each node reads its own copy: give the file to all of them.",
+		Long: "Removes the key of that name from the file. Each node reads its own copy: " +
+			"give the file to all of them.",
 		Example: "  tiercel key revoke backup",
 		Args:    wantArgs(1, 1, "one NAME"),
 		RunE: func(_ *command, args []string) error {

@@ -21,7 +21,9 @@ func TestKey_IsMadeListedAndRevokedBesideTokens(t *testing.T) {
 		AccessKey string `json:"access_key"`
 		SecretKey string `json:"secret_key"`
 	}
-	require.NoError(t, json.Unmarshal([]byte(c.must("key", "create", "--file", file, "--name", "backup", "--role", "read-write", "--tenant", "acme", "-o", "json")), &made))
+	require.NoError(t,
+		json.Unmarshal([]byte(c.must("key", "create", "--file", file, "--name", "backup", "--role", "read-write",
+			"--tenant", "acme", "-o", "json")), &made))
 	table, err := tokens.Read(file)
 	require.NoError(t, err)
 	secret, who, err := table.Key(made.AccessKey, time.Now())
@@ -36,7 +38,9 @@ func TestKey_IsMadeListedAndRevokedBesideTokens(t *testing.T) {
 	list := c.must("key", "list", "--file", file)
 	assert.Contains(t, list, made.AccessKey)
 	assert.NotContains(t, list, made.SecretKey)
-	assert.Equal(t, exitFailed, c.run("key", "create", "--file", file, "--name", "backup", "--role", "read-only", "--cluster").status, "the name is taken")
+	assert.Equal(t, exitFailed,
+		c.run("key", "create", "--file", file, "--name", "backup", "--role", "read-only", "--cluster").status,
+		"the name is taken")
 	assert.Equal(t, exitUsage, c.run("key", "create", "--file", file, "--name", "other", "--role", "read-only").status)
 
 	require.NoError(t, os.Chmod(file, 0o644))

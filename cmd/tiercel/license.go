@@ -43,16 +43,18 @@ deletes, repair, drain and all workers go on.`,
 				"a subcommand is missing: issue, verify, show, install or keygen"), hint: c.UsageString()}
 		},
 	}
-	cmd.AddCommand(a.issueLicenseCommand(), a.verifyLicenseCommand(), a.showLicenseCommand(), a.installLicenseCommand(), a.keygenCommand())
+	cmd.AddCommand(a.issueLicenseCommand(), a.verifyLicenseCommand(), a.showLicenseCommand(), a.installLicenseCommand(),
+		a.keygenCommand())
 	return cmd
 }
 
 func (a *app) verifyLicenseCommand() *command {
 	var output string
 	cmd := &command{
-		Use:     "verify FILE",
-		Short:   "Check a licence without a server",
-		Long:    "Checks the signature against the key of this program, and whether it is valid now. FILE - is standard input.",
+		Use:   "verify FILE",
+		Short: "Check a licence without a server",
+		Long: "Checks the signature against the key of this program, and whether it is valid now. " +
+			"FILE - is standard input.",
 		Example: "  tiercel license verify license.txt",
 		Args:    wantArgs(1, 1, "one FILE"),
 		RunE: func(_ *command, args []string) error {
@@ -77,8 +79,10 @@ func (a *app) verifyLicenseCommand() *command {
 			}
 			info := license.Describe(l.Facts(), 0, now)
 			doc := verifiedLicense{
-				Level: info.Level, State: info.State, ID: l.ID, Customer: l.Customer, IssuedAt: l.Issued.Format(time.RFC3339), ExpiresAt: l.Expires.Format(time.RFC3339),
-				Development: l.Development, Key: l.Key, Cluster: l.Cluster, Warnings: append([]string{}, warning.Texts(info.Warnings)...),
+				Level: info.Level, State: info.State, ID: l.ID, Customer: l.Customer,
+				IssuedAt: l.Issued.Format(time.RFC3339), ExpiresAt: l.Expires.Format(time.RFC3339),
+				Development: l.Development, Key: l.Key, Cluster: l.Cluster,
+				Warnings: append([]string{}, warning.Texts(info.Warnings)...),
 			}
 			if info.MaxWorkers > 0 {
 				doc.MaxWorkers = new(int64(info.MaxWorkers))
@@ -112,7 +116,8 @@ type verifiedLicense struct {
 // shown converts the licence to the API's type.
 func (l *verifiedLicense) shown() *api.License {
 	out := &api.License{
-		Level: l.Level, State: l.State, ID: &l.ID, Customer: &l.Customer, IssuedAt: new(api.Timestamp(l.IssuedAt)), ExpiresAt: new(api.Timestamp(l.ExpiresAt)),
+		Level: l.Level, State: l.State, ID: &l.ID, Customer: &l.Customer, IssuedAt: new(api.Timestamp(l.IssuedAt)),
+		ExpiresAt:   new(api.Timestamp(l.ExpiresAt)),
 		Development: l.Development, Key: &l.Key, MaxWorkers: l.MaxWorkers, Warnings: l.Warnings,
 	}
 	if l.Cluster != "" {
@@ -124,13 +129,16 @@ func (l *verifiedLicense) shown() *api.License {
 func (a *app) showLicenseCommand() *command {
 	var r remote
 	cmd := &command{
-		Use:     "show",
-		Short:   "Show the licence of the cluster and what it allows",
-		Long:    "Shows level, end and limits of the licence in force, the features it has, and what is near its limit.",
+		Use:   "show",
+		Short: "Show the licence of the cluster and what it allows",
+		Long: "Shows level, end and limits of the licence in force, the features it has, and what is near its " +
+			"limit.",
 		Example: "  tiercel license show\n  tiercel license show --output json | jq .features",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
-			l, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.License, error) { return conn.License(ctx) })
+			l, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.License, error) {
+				return conn.License(ctx)
+			})
 			return a.printLicense(&r, l, raw, err)
 		},
 	}
@@ -145,8 +153,9 @@ func (a *app) installLicenseCommand() *command {
 		Short: "Install a licence in the cluster",
 		Long: `The master verifies the licence, which then applies to the whole cluster. A lower level may
 be installed, too; existing workers and data stay. FILE - is standard input.`,
-		Example: "  tiercel license install license.txt\n  tiercel license issue --level standard | tiercel license install -",
-		Args:    wantArgs(1, 1, "one FILE"),
+		Example: "  tiercel license install license.txt\n  tiercel license issue --level standard | tiercel license " +
+			"install -",
+		Args: wantArgs(1, 1, "one FILE"),
 		RunE: func(c *command, args []string) error {
 			text, err := a.readLicense(args[0])
 			if err != nil {
@@ -187,7 +196,8 @@ with make build LICENSE_KEY=<public key>, and sign with 'tiercel license issue -
 			if err != nil {
 				return model.Errorf(model.CodeConflict, "make a key pair", "%s cannot be made: %w", out, err)
 			}
-			if err := errors.Join(pem.Encode(f, &pem.Block{Type: pemPrivate, Bytes: der}), f.Sync(), f.Close()); err != nil {
+			if err := errors.Join(pem.Encode(f, &pem.Block{Type: pemPrivate, Bytes: der}), f.Sync(),
+				f.Close()); err != nil {
 				return model.Errorf(model.CodeUnavailable, "make a key pair", "%s cannot be written: %w", out, err)
 			}
 			_, err = fmt.Fprintln(a.stdout, base64.StdEncoding.EncodeToString(public))
@@ -216,7 +226,8 @@ func readPrivateKey(file string) (ed25519.PrivateKey, error) {
 			}
 		}
 	}
-	return nil, model.Errorf(model.CodeInvalidArgument, op, "--key %s holds no Ed25519 private key in PEM; 'tiercel license keygen' makes one", file)
+	return nil, model.Errorf(model.CodeInvalidArgument, op,
+		"--key %s holds no Ed25519 private key in PEM; 'tiercel license keygen' makes one", file)
 }
 
 // readLicense reads a licence from a file, or from standard input for -.
@@ -239,7 +250,8 @@ func (a *app) readLicense(file string) (string, error) {
 		if info, err := os.Stat(file); err == nil && file != "-" {
 			has = fmt.Sprintf("%d bytes", info.Size())
 		}
-		return "", model.Errorf(model.CodeInvalidArgument, "read the licence", "%s has %s; a licence has at most %d", file, has, signed.MaxTextBytes)
+		return "", model.Errorf(model.CodeInvalidArgument, "read the licence",
+			"%s has %s; a licence has at most %d", file, has, signed.MaxTextBytes)
 	}
 	return string(text), nil
 }
@@ -254,14 +266,18 @@ func developmentText(level, file string) (string, error) {
 	case file != "":
 		text, err := os.ReadFile(file)
 		if err != nil {
-			return "", model.Errorf(model.CodeInvalidArgument, "read the licence", "--license %s cannot be read: %w", file, err)
+			return "", model.Errorf(model.CodeInvalidArgument, "read the licence",
+				"--license %s cannot be read: %w", file, err)
 		}
 		_, err = keys.Verify(string(text))
 		return string(text), err
 	case !license.Level(level).Known():
 		return "", &usageError{err: fmt.Errorf("--license-level %q is none of %s", level, levelList("and"))}
 	case !keys.Development():
-		return "", &usageError{err: errors.New("this program was built with a release key and takes no development licences; name a licence with --license FILE")}
+		return "", &usageError{
+			err: errors.New("this program was built with a release key and takes no development licences; " +
+				"name a licence with --license FILE"),
+		}
 	}
 	return signed.Develop(license.Level(level), time.Now())
 }

@@ -44,7 +44,8 @@ Days are those of UTC.`,
 				return err
 			}
 			l := &i.licence
-			fmt.Fprintf(a.stderr, "the licence %s (%s) is valid from %s through %s\n", l.ID, l.Level, l.Issued.Format(time.RFC3339), lastMoment(l.Expires))
+			fmt.Fprintf(a.stderr, "the licence %s (%s) is valid from %s through %s\n", l.ID, l.Level,
+				l.Issued.Format(time.RFC3339), lastMoment(l.Expires))
 			_, err = io.WriteString(a.stdout, text)
 			return err
 		},
@@ -53,9 +54,11 @@ Days are those of UTC.`,
 	flags.StringVar(&i.level, "level", "", "`LEVEL`, which must be given: "+levelList("or"))
 	flags.StringVar(&i.licence.Customer, "customer", "nobody: for development only", "`NAME` of the customer")
 	flags.StringVar(&i.licence.ID, "id", "", "`ID` of the licence (default: a new one)")
-	flags.StringVar(&i.from, "valid-from", "", "`TIME` at which it becomes valid, or DATE: midnight UTC (default: now); the licence with the later time counts as newer")
+	flags.StringVar(&i.from, "valid-from", "", "`TIME` at which it becomes valid, or DATE: midnight UTC (default: "+
+		"now); the licence with the later time counts as newer")
 	flags.DurationVar(&i.valid, "valid-for", 365*24*time.Hour, "`DURATION` for which it is valid, such as 720h")
-	flags.StringVar(&i.end, "expires", "", "`TIME` at which it is over, or DATE: the last day, through its last second in UTC; instead of --valid-for")
+	flags.StringVar(&i.end, "expires", "",
+		"`TIME` at which it is over, or DATE: the last day, through its last second in UTC; instead of --valid-for")
 	flags.Uint64Var(&i.licence.MaxWorkers, "max-workers", 0, "allow at most `N` data workers, if the level allows more")
 	flags.StringVar(&i.licence.Cluster, "cluster", "", "`ID` of the only cluster that may use it")
 	flags.StringVar(&i.keyFile, "key", "", "`FILE` with the private key (default: the development key)")
@@ -87,7 +90,9 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	}
 	l.Expires = l.Expires.UTC().Truncate(time.Second)
 	if most := license.Of(l.Facts()).MaxWorkers(); l.MaxWorkers > 0 && most != l.MaxWorkers {
-		return "", &usageError{err: fmt.Errorf("--max-workers %d is not below what the level %s has", l.MaxWorkers, i.level)}
+		return "", &usageError{
+			err: fmt.Errorf("--max-workers %d is not below what the level %s has", l.MaxWorkers, i.level),
+		}
 	}
 	key := signed.DevelopmentKey()
 	if i.keyFile != "" {
@@ -121,7 +126,10 @@ func readMoment(flag, text string, days int) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return t, &usageError{err: fmt.Errorf("%s %q is not a time such as 2027-12-31T00:00:00Z, nor a date such as 2027-12-31", flag, text)}
+		return t, &usageError{
+			err: fmt.Errorf("%s %q is not a time such as 2027-12-31T00:00:00Z, nor a date such as 2027-12-31", flag,
+				text),
+		}
 	}
 	return t, nil
 }

@@ -22,11 +22,15 @@ func (c *cli) file(name, text string) string {
 
 func TestLicense_EveryLevelCanBeIssuedAndVerifiedWithoutAServer(t *testing.T) {
 	c := newCLI(t)
-	for level, workers := range map[string]string{"free": "1", "standard": "2", "professional": "5", "enterprise": "unlimited"} {
+	for level, workers := range map[string]string{
+		"free": "1", "standard": "2", "professional": "5", "enterprise": "unlimited",
+	} {
 		text := c.must("license", "issue", "--level", level, "--id", "l-1", "--expires", "2099-01-01T00:00:00Z")
 		out := lines(c.must("license", "verify", c.file("license.txt", text)))
 		assert.Contains(t, out, "level "+level+"\nstate active\nid l-1\n", level)
-		assert.Contains(t, out, "expires 2099-01-01T00:00:00Z (valid through 2098-12-31T23:59:59Z)\nuse development, signed with key ", level)
+		assert.Contains(t, out,
+			"expires 2099-01-01T00:00:00Z (valid through 2098-12-31T23:59:59Z)\nuse development, signed with key ",
+			level)
 		assert.Contains(t, out, "workers "+workers, level)
 	}
 	c.stdin = c.must("license", "issue", "--level", "enterprise", "--max-workers", "7", "--cluster", "c-1")
@@ -45,13 +49,17 @@ func TestLicense_ADateIsTheLastDayOfALicenceAndTheFirstOne(t *testing.T) {
 		"2099-01-31T12:00:00Z":      {"2099-01-31T12:00:00Z", "2099-01-31T11:59:59Z"},
 		"2099-01-31T12:00:00+02:00": {"2099-01-31T10:00:00Z", "2099-01-31T09:59:59Z"},
 	} {
-		o := c.run("license", "issue", "--level", "standard", "--id", "l-1", "--valid-from", "2026-01-02", "--expires", expires)
+		o := c.run("license", "issue", "--level", "standard", "--id", "l-1", "--valid-from", "2026-01-02",
+			"--expires", expires)
 		require.Equal(t, exitDone, o.status, o.stderr)
 		assert.Contains(t, o.stdout, "\nissued: 2026-01-02T00:00:00Z\nexpires: "+k.text+"\n", expires)
-		assert.Equal(t, "the licence l-1 (standard) is valid from 2026-01-02T00:00:00Z through "+k.through+"\n", o.stderr, expires)
-		assert.Contains(t, lines(c.must("license", "verify", c.file("license.txt", o.stdout))), "expires "+k.text+" (valid through "+k.through+")", expires)
+		assert.Equal(t, "the licence l-1 (standard) is valid from 2026-01-02T00:00:00Z through "+k.through+"\n",
+			o.stderr, expires)
+		assert.Contains(t, lines(c.must("license", "verify", c.file("license.txt", o.stdout))),
+			"expires "+k.text+" (valid through "+k.through+")", expires)
 	}
-	text := c.must("license", "issue", "--level", "standard", "--valid-from", "2099-01-01T00:00:00Z", "--valid-for", "2h")
+	text := c.must("license", "issue", "--level", "standard", "--valid-from", "2099-01-01T00:00:00Z",
+		"--valid-for", "2h")
 	assert.Contains(t, text, "\nexpires: 2099-01-01T02:00:00Z\n", "from then on")
 	o := c.run("license", "verify", c.file("license.txt", text))
 	assert.Equal(t, exitFailed, o.status)
@@ -102,17 +110,21 @@ func TestLicense_AKeyPairOfOnesOwnIsForeignToADevelopmentProgram(t *testing.T) {
 func TestLicense_WrongUseEndsWithStatus2(t *testing.T) {
 	c := newCLI(t)
 	for line, says := range map[string]string{
-		"license":                    "a subcommand is missing",
-		"license issue":              "--level LEVEL is missing: free, standard, professional or enterprise",
-		"license issue --level gold": `tiercel: the level "gold" is not known to this program; there are free, standard, professional and enterprise`,
-		"license issue --level standard --expires tomorrow":                           `--expires "tomorrow" is not a time such as 2027-12-31T00:00:00Z, nor a date such as 2027-12-31`,
-		"license issue --level standard --expires 2027-02-30":                         "is not a time such as",
-		"license issue --level standard --valid-from soon":                            `--valid-from "soon" is not a time such as`,
+		"license":       "a subcommand is missing",
+		"license issue": "--level LEVEL is missing: free, standard, professional or enterprise",
+		"license issue --level gold": `tiercel: the level "gold" is not known to this program; ` +
+			`there are free, standard, professional and enterprise`,
+		"license issue --level standard --expires tomorrow": `--expires "tomorrow" is not ` +
+			`a time such as 2027-12-31T00:00:00Z, nor a date such as 2027-12-31`,
+		"license issue --level standard --expires 2027-02-30": "is not a time such as",
+		"license issue --level standard --valid-from soon": `--valid-from "soon" is not a ` +
+			`time such as`,
 		"license issue --level standard --expires 2099-01-31 --valid-for 1h":          "give one of them",
 		"license issue --level standard --valid-for 8760h --expires 2099-01-31":       "give one of them",
 		"license issue --level standard --valid-from 2099-01-02 --expires 2099-01-01": "not after it was issued",
-		"license issue --level standard --max-workers 9":                              "is not below what the level standard has",
-		"license issue --level standard --valid-for -1h":                              "not after it was issued",
+		"license issue --level standard --max-workers 9": "is not below what the level " +
+			"standard has",
+		"license issue --level standard --valid-for -1h": "not after it was issued",
 		"license verify":           "one FILE wanted",
 		"license install":          "one FILE wanted",
 		"license keygen":           "--out FILE is missing",

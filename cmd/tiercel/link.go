@@ -85,8 +85,10 @@ type linkFlags struct {
 }
 
 func (f *linkFlags) addTo(cmd *command) {
-	cmd.Flags().StringSliceVar(&f.endpoints, "endpoints", nil, "`URLS` of nodes of the other cluster, with commas between")
-	cmd.Flags().StringVar(&f.tokenName, "token-name", "", "`NAME` of an entry in the --link-secrets of this cluster's nodes")
+	cmd.Flags().StringSliceVar(&f.endpoints, "endpoints", nil,
+		"`URLS` of nodes of the other cluster, with commas between")
+	cmd.Flags().StringVar(&f.tokenName, "token-name", "",
+		"`NAME` of an entry in the --link-secrets of this cluster's nodes")
 	cmd.Flags().StringVar(&f.limit, "limit", "", "send at most this `RATE`, such as 50MiB/s; 0: no limit")
 }
 
@@ -140,7 +142,8 @@ Give it to every node of this cluster in the file of 'tiercel server --link-secr
 	})
 	f.addTo(cmd)
 	aboutFiles(cmd.Flags())
-	cmd.Flags().StringArrayVar(&asked.Prefixes, "prefix", nil, "link this `DIRECTORY`; may be repeated (default: all files)")
+	cmd.Flags().StringArrayVar(&asked.Prefixes, "prefix", nil,
+		"link this `DIRECTORY`; may be repeated (default: all files)")
 	cmd.Flags().StringVar(&asked.Mode, "mode", "one_way", "`MODE`: one_way, or two_way if both clusters take writes")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only try the connection, and say how much would be copied")
 	completeFlag(cmd, "mode", "one_way", "two_way")
@@ -159,7 +162,8 @@ func (a *app) setLinkCommand() *command {
 		Short: "Change the bandwidth limit, endpoints or token of a link",
 		Long: `Changes the limit in either cluster, and endpoints and token name in the cluster in which
 the link was added. For other directories or another mode, remove the link and add it again.`,
-		Example: "  tiercel link set west --limit 50MiB/s\n  tiercel link set west --endpoints https://west-3.example:8880",
+		Example: "  tiercel link set west --limit 50MiB/s\n" +
+			"  tiercel link set west --endpoints https://west-3.example:8880",
 	}
 	f.addTo(cmd)
 	return a.linkVerb(cmd, func(ctx context.Context, r *linkRun) error {
@@ -193,7 +197,8 @@ sent. In the cluster in which the link was added, this removes the other cluster
 		before, _ := r.conn.Link(ctx, r.name) // a link can be removed even if this fails
 		removal, err := r.conn.RemoveLink(ctx, r.name)
 		if err == nil && before.Backlog.Files > 0 {
-			r.complain("never sent: " + describeAmount(before.Backlog) + "; a new link will copy files, but will not know of deletions")
+			r.complain("never sent: " + describeAmount(before.Backlog) +
+				"; a new link will copy files, but will not know of deletions")
 		}
 		where := "in both clusters"
 		if !removal.RemovedInPeer {

@@ -100,7 +100,8 @@ func (l *lister) choose(c *command, path string, recursive bool) (iter.Seq2[tier
 			}
 		}
 		if !something {
-			yield(tiercel.Entry{}, model.Errorf(model.CodeNotFound, "ls "+path, "there is no file of this name, and none below it"))
+			yield(tiercel.Entry{},
+				model.Errorf(model.CodeNotFound, "ls "+path, "there is no file of this name, and none below it"))
 		}
 	}, nil
 }
@@ -133,7 +134,9 @@ func (l *lister) line(e tiercel.Entry) error {
 	if l.long {
 		facts := []any{"-", "-", "-", "-"}
 		if e.Prefix == "" {
-			facts = []any{e.File.Tier, e.File.SizeBytes, e.File.ModifiedAt.Time().UTC().Format(time.DateTime), e.File.Version}
+			facts = []any{
+				e.File.Tier, e.File.SizeBytes, e.File.ModifiedAt.Time().UTC().Format(time.DateTime), e.File.Version,
+			}
 		}
 		name = fmt.Sprintf("%1v %14v %19v %10v  %s", append(facts, name)...)
 	}

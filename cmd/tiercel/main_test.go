@@ -156,7 +156,8 @@ func TestRetries_AreSaidOnStandardErrorUnlessQuiet(t *testing.T) {
 		}
 		o := c.run(args...)
 		assert.Equal(t, exitDone, o.status)
-		assert.Equal(t, !quiet, strings.Contains(o.stderr, "tiercel: status: injected (no_master, request r-1); trying again in "), o.stderr)
+		assert.Equal(t, !quiet, strings.Contains(o.stderr,
+			"tiercel: status: injected (no_master, request r-1); trying again in "), o.stderr)
 	}
 }
 
@@ -189,14 +190,16 @@ func TestPrintWorkers_SaysHowFarTheirCopiesAreBehind(t *testing.T) {
 	var out strings.Builder
 	behind, equal := int64(3<<19), int64(0)
 	require.NoError(t, printWorkers(&out, workersOf([]api.Worker{
-		{WorkerID: "n-1", State: "healthy", LagBytes: &behind, LagMs: new(int64(1250)), WorkerReport: api.WorkerReport{TotalBytes: &behind}},
+		{WorkerID: "n-1", State: "healthy", LagBytes: &behind, LagMs: new(int64(1250)),
+			WorkerReport: api.WorkerReport{TotalBytes: &behind}},
 		{WorkerID: "n-2", State: "degraded", MissedHeartbeats: 3, LagBytes: &equal}, {WorkerID: "n-3"},
 		{WorkerID: "n-4", State: "healthy", LagBytes: &equal},
 	})))
 	assert.Regexp(t, `n-1 +healthy .* 1\.5 MiB, 1\.2 s `, out.String())
 	assert.Regexp(t, `n-2 +degraded \(3 missed\) .* none `, out.String())
 	assert.Regexp(t, `n-3 .* unknown `, out.String())
-	assert.Regexp(t, `n-4 +healthy, has not reported yet .* none `, out.String(), "its row says so, and nothing has come from it")
+	assert.Regexp(t, `n-4 +healthy, has not reported yet .* none `, out.String(),
+		"its row says so, and nothing has come from it")
 }
 
 func TestLs_ListsWhatIsMeant(t *testing.T) {
@@ -217,7 +220,8 @@ func TestLs_ListsWhatIsMeant(t *testing.T) {
 		{"/ab", "/ab"},
 		{"/nothing/", ""},
 	} {
-		got := strings.ReplaceAll(strings.TrimSuffix(c.must(append([]string{"ls"}, strings.Fields(l.args)...)...), "\n"), "\n", " ")
+		got := strings.ReplaceAll(strings.TrimSuffix(c.must(append([]string{"ls"}, strings.Fields(l.args)...)...),
+			"\n"), "\n", " ")
 		assert.Equal(t, l.want, got, l.args)
 	}
 	o := c.run("ls", "/nothing")
@@ -236,7 +240,8 @@ func TestStatus_ShowsWhatIsKnown(t *testing.T) {
 	table := c.must("status")
 	for _, want := range []string{
 		"state      healthy", "master     n-1 at 127.0.0.1:8892, epoch 1.2", "workers    1: 1 healthy",
-		"capacity   1.0 TiB free of 1.0 TiB, 1.0 MiB used", "files      3, 12 B of content, 512 B on disk", "warning: tier 1 has one copy only\n",
+		"capacity   1.0 TiB free of 1.0 TiB, 1.0 MiB used", "files      3, 12 B of content, 512 B on disk",
+		"warning: tier 1 has one copy only\n",
 	} {
 		assert.Contains(t, table, want)
 	}
@@ -311,7 +316,9 @@ func TestBar_ShowsHowFarATransferIs(t *testing.T) {
 	b.Found(2, 4<<20)
 	b.Moved(1 << 20)
 	b.Done()
-	require.Eventually(t, func() bool { return strings.Contains(out.String(), "storing 1/2 files") }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return strings.Contains(out.String(), "storing 1/2 files")
+	}, time.Minute, time.Millisecond)
 	b.Moved(-1 << 20) // an attempt that failed
 	b.finish()
 	assert.Contains(t, out.String(), "1.0/4.0 MiB")
@@ -323,10 +330,13 @@ func TestServe_EndsCleanlyWhenItIsTold(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan int)
 	go func() {
-		ended <- a.run(ctx, []string{"server", "--data-dir", filepath.Join(t.TempDir(), "data"), "--http", "127.0.0.1:0",
+		ended <- a.run(ctx, []string{"server", "--data-dir", filepath.Join(t.TempDir(), "data"), "--http",
+			"127.0.0.1:0",
 			"--rpc", "127.0.0.1:0", "--pprof", "127.0.0.1:0", "--log-format", "json"})
 	}()
-	require.Eventually(t, func() bool { return strings.HasPrefix(stdout.String(), "ready http=127.0.0.1:") }, 3*time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return strings.HasPrefix(stdout.String(), "ready http=127.0.0.1:")
+	}, 3*time.Minute, 10*time.Millisecond)
 	var line struct{ Msg, Address string }
 	require.NoError(t, json.Unmarshal([]byte(strings.SplitN(stderr.String(), "\n", 2)[0]), &line), stderr.String())
 	assert.Equal(t, "profiles are served", line.Msg)

@@ -23,13 +23,17 @@ by health, licence, disk and room.`,
 		Example: "  tiercel master\n  tiercel master promote n-0123456789abcdef",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
-			m, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Master, error) { return conn.Master(ctx) })
+			m, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Master, error) {
+				return conn.Master(ctx)
+			})
 			if err != nil || r.output == "json" {
 				return a.orJSON(raw, err)
 			}
-			fmt.Fprintf(a.stdout, "master     %s at %s, epoch %s since %s\n", m.WorkerID, m.Address, m.Epoch, orUnknown(text(m.Since)))
+			fmt.Fprintf(a.stdout,
+				"master     %s at %s, epoch %s since %s\n", m.WorkerID, m.Address, m.Epoch, orUnknown(text(m.Since)))
 			if m.Promoted {
-				fmt.Fprintln(a.stdout, "promoted   by an operator: it stays master, though others are better, until it fails or another is promoted")
+				fmt.Fprintln(a.stdout, "promoted   by an operator: it stays master, though others are better, "+
+					"until it fails or another is promoted")
 			}
 			t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
 			fmt.Fprintln(t, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE")
@@ -98,7 +102,9 @@ func awaitMaster(ctx context.Context, conn *tiercel.Client, id string) (m api.Ma
 		}
 		select {
 		case <-ctx.Done():
-			return m, model.Errorf(model.CodeUnavailable, "promote "+id, "the lead was offered to it, and it has not taken it within %s; 'tiercel master' shows who leads", patience)
+			return m, model.Errorf(model.CodeUnavailable, "promote "+id,
+				"the lead was offered to it, and it has not taken it within %s; 'tiercel master' shows who leads",
+				patience)
 		case <-time.After(pause):
 		}
 	}

@@ -39,7 +39,8 @@ arrives in it under its own name. With -r a FROM that ends in / has no own name:
 			if err != nil {
 				return err
 			}
-			if !o.Overwrite && r.output != "json" && slices.ContainsFunc(sum.Failed, func(f transfer.Failure) bool { return f.Code == model.CodeConflict }) {
+			if !o.Overwrite && r.output != "json" &&
+				slices.ContainsFunc(sum.Failed, func(f transfer.Failure) bool { return f.Code == model.CodeConflict }) {
 				defer fmt.Fprintln(a.stderr, "tiercel: --overwrite replaces what is at TO")
 			}
 			return a.report(&r, past, false, sum)

@@ -67,7 +67,8 @@ Modes and times are kept for 'tiercel get'. The content type follows from the na
 	r.addTo(flags)
 	aboutFiles(flags)
 	r.addJobs(flags)
-	flags.StringVar(&tier, "tier", "", "`TIER` of the files: 1 or critical, 2 or important, 3 or rebuildable (default: by path)")
+	flags.StringVar(&tier, "tier", "",
+		"`TIER` of the files: 1 or critical, 2 or important, 3 or rebuildable (default: by path)")
 	flags.StringArrayVar(&meta, "meta", nil, "`NAME=VALUE` kept with every file; may be repeated")
 	flags.BoolVar(&follow, "follow", false, "store what symlinks point to")
 	flags.BoolVar(&force, "force", false, "send unchanged files, too")
@@ -81,7 +82,9 @@ func parseMeta(pairs []string) (map[string]string, error) {
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || !isMetaName(name) {
-			return nil, &usageError{err: fmt.Errorf("--meta %q is not NAME=VALUE with a name of letters, digits, - and _", pair)}
+			return nil, &usageError{
+				err: fmt.Errorf("--meta %q is not NAME=VALUE with a name of letters, digits, - and _", pair),
+			}
 		}
 		if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
 			return nil, &usageError{err: fmt.Errorf("--meta %s: the value may have printable ASCII only", name)}
@@ -94,7 +97,10 @@ func parseMeta(pairs []string) (map[string]string, error) {
 		total += len(name) + len(value)
 	}
 	if len(meta) > model.MaxMetaEntries || total > model.MaxMetaBytes {
-		return nil, &usageError{err: fmt.Errorf("--meta: at most %d entries of %d bytes together are kept", model.MaxMetaEntries, model.MaxMetaBytes)}
+		return nil, &usageError{
+			err: fmt.Errorf("--meta: at most %d entries of %d bytes together are kept", model.MaxMetaEntries,
+				model.MaxMetaBytes),
+		}
 	}
 	return meta, nil
 }

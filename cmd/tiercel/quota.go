@@ -28,9 +28,10 @@ func (a *app) quotaCommand() *command {
 and leaves nothing behind. A write that declares more than 8 MiB is checked before its body
 is read, and its length is then RESERVED. A smaller write is checked when it has arrived,
 and a write of unknown length after every 8 MiB. Without a verb, this lists all tenants.`,
-		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota remove research\n  tiercel quota verify",
-		Args:    wantArgs(0, 0, ""),
-		RunE:    func(c *command, _ []string) error { return a.listQuotas(c, &r, "") },
+		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota remove research\n" +
+			"  tiercel quota verify",
+		Args: wantArgs(0, 0, ""),
+		RunE: func(c *command, _ []string) error { return a.listQuotas(c, &r, "") },
 	}
 	r.addTo(cmd.Flags())
 	cmd.AddCommand(a.listQuotasCommand(), a.setQuotaCommand(), a.removeQuotaCommand(), a.verifyQuotasCommand())
@@ -70,7 +71,9 @@ func (a *app) listQuotas(c *command, r *remote, tenant string) error {
 	case err != nil:
 		return err
 	case tenant != "" && (len(quotas) == 0 || nothingOf(&quotas[0])):
-		return model.Errorf(model.CodeNotFound, "", "tenant %s was not found: it has no files, no limit and no writes under way; list all with 'tiercel quota list', or limit it with 'tiercel quota set %s SIZE'", tenant, tenant)
+		return model.Errorf(model.CodeNotFound, "", "tenant %s was not found: "+
+			"it has no files, no limit and no writes under way; list all with 'tiercel quota list', "+
+			"or limit it with 'tiercel quota set %s SIZE'", tenant, tenant)
 	case r.output == "json":
 		return a.printJSON(map[string]any{"quotas": quotas})
 	}
@@ -115,7 +118,8 @@ func printQuotas(out io.Writer, quotas []api.Quota) error {
 		if q.ForecastFullAt != nil {
 			full = string(*q.ForecastFullAt)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", q.Tenant, limit, config.FormatBytes(q.UsedBytes), config.FormatBytes(q.ReservedBytes), share, q.Files, full)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", q.Tenant, limit, config.FormatBytes(q.UsedBytes),
+			config.FormatBytes(q.ReservedBytes), share, q.Files, full)
 	}
 	return t.Flush()
 }
@@ -181,7 +185,8 @@ func (a *app) changeQuota(c *command, r *remote, tenant string, limit *int64) er
 	}
 	text := fmt.Sprintf("tenant %s has no limit; it uses %s\n", q.Tenant, config.FormatBytes(q.UsedBytes))
 	if q.LimitBytes != nil {
-		text = fmt.Sprintf("tenant %s may store %s (%d bytes); it uses %s\n", q.Tenant, config.FormatBytes(*q.LimitBytes), *q.LimitBytes, config.FormatBytes(q.UsedBytes))
+		text = fmt.Sprintf("tenant %s may store %s (%d bytes); it uses %s\n", q.Tenant,
+			config.FormatBytes(*q.LimitBytes), *q.LimitBytes, config.FormatBytes(q.UsedBytes))
 	}
 	if q.OverQuota {
 		text += fmt.Sprintf("that is %s over the limit: writes that increase the usage are refused\n",
@@ -201,9 +206,10 @@ recorded usage differs. That is a fault, and the exit status is 1.`,
 		Example: "  tiercel quota verify",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
-			v, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.QuotaVerification, error) {
-				return conn.VerifyQuotas(ctx)
-			})
+			v, raw, err := fetch(a, c, &r,
+				func(ctx context.Context, conn *tiercel.Client) (api.QuotaVerification, error) {
+					return conn.VerifyQuotas(ctx)
+				})
 			if err != nil {
 				return err
 			}
@@ -213,9 +219,11 @@ recorded usage differs. That is a fault, and the exit status is 1.`,
 				}
 			} else {
 				for _, d := range v.Differences {
-					fmt.Fprintf(a.stdout, "tenant %s: %d bytes in %d files are counted, its files are %d bytes in %d\n", d.Tenant, d.CountedBytes, d.CountedFiles, d.FoundBytes, d.FoundFiles)
+					fmt.Fprintf(a.stdout, "tenant %s: %d bytes in %d files are counted, its files are %d bytes in %d\n",
+						d.Tenant, d.CountedBytes, d.CountedFiles, d.FoundBytes, d.FoundFiles)
 				}
-				fmt.Fprintf(a.stdout, "%s in %s were added up\n", counted(int(v.Files), "file"), counted(int(v.Tenants), "tenant"))
+				fmt.Fprintf(a.stdout, "%s in %s were added up\n", counted(int(v.Files), "file"),
+					counted(int(v.Tenants), "tenant"))
 			}
 			if !v.OK {
 				return fmt.Errorf("the usage of %s does not match the total size of the files; keep the cluster's "+

@@ -92,7 +92,10 @@ func (a *app) recoverCommand() *command {
 			if err := recoverModes(worker, export, yes, imports, catalog); err != nil {
 				return err
 			}
-			opt := recovery.Options{DiscardLog: discard, Unlimited: unlimited, LeaveOut: leaveOut, Random: rand.Reader, Now: time.Now(), Apply: yes}
+			opt := recovery.Options{
+				DiscardLog: discard, Unlimited: unlimited, LeaveOut: leaveOut, Random: rand.Reader,
+				Now: time.Now(), Apply: yes,
+			}
 			if err := addDirs(&opt, dirs); err != nil {
 				return err
 			}
@@ -117,18 +120,23 @@ func (a *app) recoverCommand() *command {
 				return failed
 			}
 			if n := len(report.NotFound); yes && n > 0 {
-				return model.Errorf(model.CodeCorrupt, "recover", "the cluster is recovered, without %s of content that were found: see above", counted(n, "piece"))
+				return model.Errorf(model.CodeCorrupt, "recover",
+					"the cluster is recovered, without %s of content that were found: see above", counted(n, "piece"))
 			}
 			return nil
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"}, "`DIR` of a stopped node; may be given several times, the first becomes the voter")
+	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
+		"`DIR` of a stopped node; may be given several times, the first becomes the voter")
 	flags.StringVar(&catalog, "catalog", "", "build on this `FILE` of 'tiercel backup' instead of a checkpoint")
 	flags.StringVar(&export, "export", "", "only write the pieces of checkpoint and journal found here to this `FILE`")
-	flags.StringArrayVar(&imports, "import", nil, "read pieces from this `FILE` of another machine; may be given several times")
-	flags.BoolVar(&worker, "worker", false, "only make workers of the directories: the cluster goes on without their logs, or was recovered elsewhere")
-	flags.StringArrayVar(&unlimited, "no-quota", nil, "take the limit of this `TENANT` away, so that its found content fits; may be given several times")
+	flags.StringArrayVar(&imports, "import", nil,
+		"read pieces from this `FILE` of another machine; may be given several times")
+	flags.BoolVar(&worker, "worker", false,
+		"only make workers of the directories: the cluster goes on without their logs, or was recovered elsewhere")
+	flags.StringArrayVar(&unlimited, "no-quota", nil,
+		"take the limit of this `TENANT` away, so that its found content fits; may be given several times")
 	flags.BoolVar(&leaveOut, "leave-out", false, "recover although content that was found would not be kept")
 	flags.BoolVar(&discard, "discard-log", false, "set a log aside although it can be read to its end")
 	flags.BoolVar(&yes, "yes", false, "do it: every node of the cluster is stopped")
@@ -161,9 +169,15 @@ func sameDir(a, b string) bool {
 func recoverModes(worker bool, export string, yes bool, imports []string, catalog string) error {
 	switch {
 	case export != "" && (worker || yes || len(imports) > 0 || catalog != ""):
-		return &usageError{err: errors.New("--export only writes what is here to a file; it goes without --yes, --worker, --import and --catalog")}
+		return &usageError{
+			err: errors.New(
+				"--export only writes what is here to a file; it goes without --yes, --worker, --import and --catalog"),
+		}
 	case worker && (catalog != "" || len(imports) > 0):
-		return &usageError{err: errors.New("--worker needs no --catalog and no --import: the catalog is where the cluster was recovered")}
+		return &usageError{
+			err: errors.New(
+				"--worker needs no --catalog and no --import: the catalog is where the cluster was recovered"),
+		}
 	}
 	return nil
 }
@@ -197,7 +211,8 @@ func (a *app) exportPieces(opt recovery.Options, target string) (err error) {
 	count, err := recovery.Export(opt, f)
 	if err == nil && count == 0 {
 		err = model.Errorf(model.CodeNotFound, "recover",
-			"there is no piece of a checkpoint or journal in these directories, so nothing was written; export from the directories of other nodes")
+			"there is no piece of a checkpoint or journal in these directories, so nothing was written; "+
+				"export from the directories of other nodes")
 	}
 	if err == nil {
 		err = f.Sync()

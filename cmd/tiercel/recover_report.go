@@ -47,7 +47,8 @@ func (a *app) reportRecovery(r *recovery.Report, output string, well bool, steps
 			name = ""
 		}
 	case r.Generation == 0:
-		row("next", "nothing was changed; repeat with --yes when this node is stopped, and its cluster goes on without it, or was recovered or restored elsewhere")
+		row("next", "nothing was changed; repeat with --yes when this node is stopped, and its cluster goes on "+
+			"without it, or was recovered or restored elsewhere")
 	default:
 		row("next", "nothing was changed; repeat with --yes when every node of the cluster is stopped")
 	}
@@ -66,12 +67,14 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 	row("generation", "%d", r.Generation)
 	row("files", "%s", countedFiles(r.Files, r.Tenants, r.Bytes, r.OwnFiles))
 	if r.Elsewhere > 0 {
-		row("elsewhere", "%s of which a part is in none of these directories, such as %s", counted(int(r.Elsewhere), "file"), r.Missing[0])
+		row("elsewhere", "%s of which a part is in none of these directories, such as %s",
+			counted(int(r.Elsewhere), "file"), r.Missing[0])
 	}
 	if len(r.Absent) > 0 {
 		row("absent", "%s of the catalog in none of these directories: %s", counted(len(r.Absent), "worker"), absent(r))
 		if !r.Backup {
-			row("", "name their directories, too, if they still exist: with the logs of a majority of the voters there is nothing to recover,")
+			row("", "name their directories, too, if they still exist: with the logs of a majority of the voters "+
+				"there is nothing to recover,")
 			row("", "and what was changed since the journal ends would not be given up")
 		}
 	}
@@ -82,7 +85,8 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 		row("lost+found", "and %d more; --output json has all of them", more)
 	}
 	if r.Identical > 0 {
-		row("identical", "%s not put there: the same content lies at the path, in a put that was repeated", counted(int(r.Identical), "record"))
+		row("identical", "%s not put there: the same content lies at the path, in a put that was repeated",
+			counted(int(r.Identical), "record"))
 	}
 	for _, f := range r.NotFound {
 		row("not kept", "%s: %s, %d bytes: %s", f.Tenant, f.Original, f.Bytes, f.Reason)
@@ -91,7 +95,8 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 
 // countedFiles formats the file counts of a data directory. own counts the checkpoints and the journal.
 func countedFiles(files int64, tenants int, bytes, own int64) string {
-	return fmt.Sprintf("%d of %s with %s; and %d of Tiercel itself", files, counted(tenants, "tenant"), config.FormatBytes(bytes), own)
+	return fmt.Sprintf("%d of %s with %s; and %d of Tiercel itself", files, counted(tenants, "tenant"),
+		config.FormatBytes(bytes), own)
 }
 
 func absent(r *recovery.Report) string {
@@ -121,7 +126,8 @@ func dirNames(dirs []recovery.DirReport) string {
 const shownFound = 20
 
 // neverAgain is the last step wherever workers of the catalog may be gone.
-const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers remove WORKER'. While it is away, what only it\n" +
+const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers remove WORKER'. " +
+	"While it is away, what only it\n" +
 	"holds answers 503 and comes back with it; with --force that is lost. New, empty nodes may join at any time"
 
 // recoverSteps returns the instructions for starting the nodes after a recovery.
@@ -129,9 +135,13 @@ func recoverSteps(r *recovery.Report) []string {
 	if r.Generation == 0 {
 		return workerSteps(r)
 	}
-	steps := []string{fmt.Sprintf("start %s first, as before; it votes alone until the others are there", r.Dirs[0].Name)}
+	steps := []string{
+		fmt.Sprintf("start %s first, as before; it votes alone until the others are there", r.Dirs[0].Name),
+	}
 	if others := r.Dirs[1:]; len(others) > 0 {
-		steps = append(steps, fmt.Sprintf("when it is ready, start %s with --join HOST:PORT, the rpc address of the first", dirNames(others)))
+		steps = append(steps,
+			fmt.Sprintf("when it is ready, start %s with --join HOST:PORT, the rpc address of the first",
+				dirNames(others)))
 	}
 	if len(r.Absent) > 0 {
 		steps = append(steps,
@@ -145,7 +155,8 @@ func recoverSteps(r *recovery.Report) []string {
 // workerSteps returns the instructions for nodes that join a running or already recovered cluster.
 func workerSteps(r *recovery.Report) []string {
 	return []string{
-		"see that the first node of the recovered or restored cluster runs, or the cluster that goes on without this one",
+		"see that the first node of the recovered or restored cluster runs, or the cluster that goes on without " +
+			"this one",
 		fmt.Sprintf("start %s with --join HOST:PORT, the rpc address of a node there", dirNames(r.Dirs)),
 	}
 }
@@ -154,12 +165,17 @@ func workerSteps(r *recovery.Report) []string {
 const oldVoter = "tiercel recover --worker --discard-log --data-dir ITS-DIR --yes"
 
 func restoreSteps(r *recovery.Report) []string {
-	steps := []string{fmt.Sprintf("start this node: tiercel server --data-dir %s, without --join; it votes alone, and holds no content yet", r.Dirs[0].Name)}
+	steps := []string{
+		fmt.Sprintf(
+			"start this node: tiercel server --data-dir %s, without --join; it votes alone, and holds no content yet",
+			r.Dirs[0].Name),
+	}
 	if len(r.Absent) == 0 {
 		return steps
 	}
 	return append(steps,
-		"start the workers of the old cluster, with their volumes, with --join HOST:PORT, the rpc address of this node.\n"+
+		"start the workers of the old cluster, with their volumes, with --join HOST:PORT, the rpc address of this "+
+			"node.\n"+
 			"On a former voter, run this first, or its volumes are set aside:\n"+oldVoter,
 		neverAgain)
 }

@@ -19,11 +19,15 @@ import (
 
 func TestRecover_ADirectoryThatIsNoneIsSaidForTheVerbThatWasCalled(t *testing.T) {
 	nothing := filepath.Join(t.TempDir(), "nothing")
-	for line, verb := range map[string]string{"recover": "recover", "recover --yes": "recover", "recover --worker --yes": "recover", "recover --export x": "recover", "takeover": "take over"} {
+	for line, verb := range map[string]string{
+		"recover": "recover", "recover --yes": "recover", "recover --worker --yes": "recover",
+		"recover --export x": "recover", "takeover": "take over",
+	} {
 		o := (&cli{t: t}).run(append(strings.Fields(line), "--data-dir", nothing)...)
 		assert.Equal(t, exitFailed, o.status, line)
 		assert.Contains(t, o.stderr, nothing+" is no data directory of a node", line)
-		assert.Equal(t, verb == "take over", strings.Contains(strings.ToLower(o.stderr), "take over") || strings.Contains(o.stderr, "takeover"), "%s: %s", line, o.stderr)
+		assert.Equal(t, verb == "take over", strings.Contains(strings.ToLower(o.stderr), "take over") ||
+			strings.Contains(o.stderr, "takeover"), "%s: %s", line, o.stderr)
 		assert.Equal(t, verb == "recover", strings.Contains(o.stderr, "recover"), "%s: %s", line, o.stderr)
 		assert.NoDirExists(t, nothing, "a question makes no directory")
 		assert.Empty(t, o.stdout, line)
@@ -75,12 +79,19 @@ func TestRecoverSteps_SayWhichNodeIsStartedWhen(t *testing.T) {
 		report      recovery.Report
 		says, never []string
 	}{
-		{"alone", recovery.Report{Generation: 2, Dirs: dirs[:1]}, []string{"1. start /a first"}, []string{"--join", "remove"}},
-		{"two", recovery.Report{Generation: 2, Dirs: dirs[:2]}, []string{"2. when it is ready, start /b with --join HOST:PORT"}, []string{"any order"}},
-		{"four", recovery.Report{Generation: 2, Dirs: dirs}, []string{"start /b, /c and /d (in any order) with --join"}, []string{"remove"}},
+		{"alone", recovery.Report{Generation: 2, Dirs: dirs[:1]}, []string{"1. start /a first"},
+			[]string{"--join", "remove"}},
+		{"two", recovery.Report{Generation: 2, Dirs: dirs[:2]},
+			[]string{"2. when it is ready, start /b with --join HOST:PORT"}, []string{"any order"}},
+		{"four", recovery.Report{Generation: 2, Dirs: dirs}, []string{"start /b, /c and /d (in any order) with --join"},
+			[]string{"remove"}},
 		{"some are elsewhere", recovery.Report{Generation: 2, Dirs: dirs[:1], Absent: []model.NodeID{"n-1"}},
-			[]string{"2. start the workers that were not named here", oldVoter, "3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'"}, []string{"when it is ready"}},
-		{"one worker", recovery.Report{Dirs: dirs[1:2]}, []string{"1. see that the first node", "2. start /b with --join"}, []string{"first,", "any order"}},
+			[]string{
+				"2. start the workers that were not named here", oldVoter,
+				"3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'",
+			}, []string{"when it is ready"}},
+		{"one worker", recovery.Report{Dirs: dirs[1:2]},
+			[]string{"1. see that the first node", "2. start /b with --join"}, []string{"first,", "any order"}},
 	} {
 		o := &bytes.Buffer{}
 		c.report.Done = true

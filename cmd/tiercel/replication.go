@@ -24,7 +24,9 @@ but one may come back. A lost volume is partly gone for good, or damaged in ever
 		Example: "  tiercel replication\n  tiercel replication --output json | jq '.tiers[].debt_bytes'",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
-			s, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Replication, error) { return conn.Replication(ctx) })
+			s, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Replication, error) {
+				return conn.Replication(ctx)
+			})
 			if err != nil || r.output == "json" {
 				return a.orJSON(raw, err)
 			}
@@ -44,7 +46,8 @@ func (a *app) printReplication(s *api.Replication) error {
 		if i.DebtBytes > 0 {
 			oldest = seconds(i.OldestDebtSeconds)
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", i.Tier, i.Name, v.Open, v.Sealed, v.Retiring, v.Degraded, v.Stranded, v.Lost, config.FormatBytes(i.DebtBytes), oldest)
+		fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", i.Tier, i.Name, v.Open, v.Sealed, v.Retiring,
+			v.Degraded, v.Stranded, v.Lost, config.FormatBytes(i.DebtBytes), oldest)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -52,7 +55,8 @@ func (a *app) printReplication(s *api.Replication) error {
 	for _, i := range s.Tiers {
 		for _, f := range i.Followers {
 			if f.LagBytes > 0 {
-				fmt.Fprintf(a.stdout, "tier %d: %s is %s behind, by %d ms\n", i.Tier, f.WorkerID, config.FormatBytes(f.LagBytes), f.LagMs)
+				fmt.Fprintf(a.stdout,
+					"tier %d: %s is %s behind, by %d ms\n", i.Tier, f.WorkerID, config.FormatBytes(f.LagBytes), f.LagMs)
 			}
 		}
 	}

@@ -44,7 +44,8 @@ noticed. With --output json there is one object on each line.`,
 			if c.Flags().Changed("tenant") { // ignore TIERCEL_TENANT: this verb covers all tenants
 				tenant = r.tenant
 			}
-			if err := oneOf("state", state, contentStates(messages.ContentState_value), contentStateNames()); err != nil {
+			if err := oneOf("state", state, contentStates(messages.ContentState_value),
+				contentStateNames()); err != nil {
 				return &usageError{err: err}
 			}
 			if tenant != "" {
@@ -135,6 +136,7 @@ func printAffected(out io.Writer, f *api.AffectedFile, asJSON bool) error {
 	if f.Old {
 		name += " (old version)"
 	}
-	_, err := fmt.Fprintf(out, affectedRow, f.State, config.FormatBytes(f.SizeBytes), strconv.FormatUint(f.Version, 10), strings.Join(ids, ","), f.Tenant, name)
+	_, err := fmt.Fprintf(out, affectedRow, f.State, config.FormatBytes(f.SizeBytes), strconv.FormatUint(f.Version, 10),
+		strings.Join(ids, ","), f.Tenant, name)
 	return err
 }

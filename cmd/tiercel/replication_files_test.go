@@ -10,8 +10,10 @@ func TestReplicationFiles_FollowsThePagesToTheirEnd(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("GET /cluster/replication/files",
 		said(`{"files":[],"next_cursor":"one"}`),
-		said(`{"files":[{"tenant":"acme","path":"/a b","version":7,"size_bytes":2048,"state":"lost","volume_ids":[3,4]}],"next_cursor":"two"}`),
-		said(`{"files":[{"tenant":"zeta","path":"/c","version":9,"size_bytes":1,"state":"damaged","volume_ids":[6]}],"next_cursor":""}`))
+		said(`{"files":[{"tenant":"acme","path":"/a b","version":7,"size_bytes":2048,"state":"lost","volume_ids":[3,`+
+			`4]}],"next_cursor":"two"}`),
+		said(`{"files":[{"tenant":"zeta","path":"/c","version":9,"size_bytes":1,"state":"damaged","volume_ids":[6]}],`+
+			`"next_cursor":""}`))
 	assert.Equal(t, `STATE SIZE VERSION VOLUMES TENANT PATH
 lost 2.0 KiB 7 3,4 acme /a b
 damaged 1 B 9 6 zeta /c`, lines(c.must("replication", "files")))
@@ -19,7 +21,10 @@ damaged 1 B 9 6 zeta /c`, lines(c.must("replication", "files")))
 	for _, q := range c.server.Asked {
 		asked = append(asked, q.Line)
 	}
-	assert.Equal(t, []string{"GET /cluster/replication/files", "GET /cluster/replication/files?cursor=one", "GET /cluster/replication/files?cursor=two"}, asked)
+	assert.Equal(t, []string{
+		"GET /cluster/replication/files", "GET /cluster/replication/files?cursor=one",
+		"GET /cluster/replication/files?cursor=two",
+	}, asked)
 }
 
 func TestReplicationFiles_AsJSONIsOneObjectOnEachLine(t *testing.T) {
@@ -32,12 +37,14 @@ func TestReplicationFiles_AsJSONIsOneObjectOnEachLine(t *testing.T) {
 `, c.must("replication", "files", "--output", "json", "--state", "lost", "--tenant", "acme"))
 	assert.Equal(t, "GET /cluster/replication/files?state=lost&tenant=acme", c.server.Asked[0].Line)
 	assert.Empty(t, c.must("replication", "files", "--output", "json"))
-	assert.Equal(t, "GET /cluster/replication/files", c.server.Asked[1].Line, "the tenant of the environment is for files of one")
+	assert.Equal(t, "GET /cluster/replication/files", c.server.Asked[1].Line,
+		"the tenant of the environment is for files of one")
 }
 
 func TestReplicationFiles_SaysThatThereAreNone(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/replication/files", said(`{"files":[],"next_cursor":""}`), said(`{"files":[],"next_cursor":""}`))
+	c.server.Say("GET /cluster/replication/files", said(`{"files":[],"next_cursor":""}`),
+		said(`{"files":[],"next_cursor":""}`))
 	assert.Equal(t, "no file is stranded, damaged or lost\n", c.must("replication", "files"))
 	assert.Equal(t, "no file is lost\n", c.must("replication", "files", "--state", "lost"))
 }

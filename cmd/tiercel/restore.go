@@ -63,7 +63,8 @@ afterwards.`,
 				return err
 			}
 			report, err := recovery.Restore(recovery.Options{
-				Dirs: []recovery.Dir{{Name: dir, FS: fs}}, Backup: file, Generation: generation, Random: rand.Reader, Now: time.Now(),
+				Dirs: []recovery.Dir{{Name: dir, FS: fs}}, Backup: file, Generation: generation, Random: rand.Reader,
+				Now: time.Now(),
 			})
 			if err != nil {
 				if os.IsNotExist(missing) {
@@ -81,7 +82,8 @@ afterwards.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the new node, empty or absent")
-	flags.Uint64Var(&generation, "generation", 0, "`N`, if workers have seen a higher generation than the backup's next")
+	flags.Uint64Var(&generation, "generation", 0,
+		"`N`, if workers have seen a higher generation than the backup's next")
 	addOutput(flags, &output)
 	return cmd
 }
@@ -94,9 +96,11 @@ func backupFile(op, name string) (recovery.Dir, error) {
 	info, err := os.Stat(name)
 	switch {
 	case err != nil:
-		return recovery.Dir{}, model.Errorf(model.CodeNotFound, op, "%s cannot be read: %w; name a file that 'tiercel backup' has written", name, err)
+		return recovery.Dir{}, model.Errorf(model.CodeNotFound, op,
+			"%s cannot be read: %w; name a file that 'tiercel backup' has written", name, err)
 	case !info.Mode().IsRegular():
-		return recovery.Dir{}, model.Errorf(model.CodeInvalidArgument, op, "%s is not a file; name one that 'tiercel backup' has written", name)
+		return recovery.Dir{}, model.Errorf(model.CodeInvalidArgument, op,
+			"%s is not a file; name one that 'tiercel backup' has written", name)
 	}
 	file, err := fileOf(name)
 	if err != nil {

@@ -38,7 +38,9 @@ steps, in the order in which they were stored; after an interruption, repeat the
 				return err
 			}
 			if to == (transfer.Past{}) {
-				return &usageError{err: fmt.Errorf("give --at WHEN or --version N; 'tiercel versioning ls %s' shows both", args[0])}
+				return &usageError{
+					err: fmt.Errorf("give --at WHEN or --version N; 'tiercel versioning ls %s' shows both", args[0]),
+				}
 			}
 			conn, err := a.connect(c, &r)
 			if err != nil {
@@ -54,10 +56,12 @@ steps, in the order in which they were stored; after an interruption, repeat the
 			}
 			if done, err := transfer.Rollback(c.Context(), conn, steps); err != nil {
 				if model.CodeOf(err) == model.CodeQuotaExceeded {
-					a.complain("restored files count again for the quota; raise it, or free room with 'tiercel versioning rm'")
+					a.complain(
+						"restored files count again for the quota; raise it, or free room with 'tiercel versioning rm'")
 				}
 				if done > 0 {
-					a.complain(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s", done, len(steps), to.At))
+					a.complain(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s", done,
+						len(steps), to.At))
 				}
 				return err
 			}
@@ -96,7 +100,8 @@ type pastFlags struct {
 }
 
 func (p *pastFlags) addAt(flags *pflag.FlagSet) {
-	flags.StringVar(&p.at, "at", "", "the state at the moment `WHEN`: 2026-12-24T18:00:00Z, how long ago (2h, 3d), or now")
+	flags.StringVar(&p.at, "at", "",
+		"the state at the moment `WHEN`: 2026-12-24T18:00:00Z, how long ago (2h, 3d), or now")
 }
 
 func (p *pastFlags) addTo(flags *pflag.FlagSet) {

@@ -71,7 +71,8 @@ func (a *app) addVerbs(root *command) {
 	group("Change the cluster", append(a.startCommands(), a.configCommand(), a.tierCommand(), a.quotaCommand(),
 		a.linkCommand(), a.licenseCommand())...)
 	group("Control access", a.tokenCommand(), a.keyCommand(), a.certsCommand(), a.auditCommand(), a.whoamiCommand())
-	group("Back up and recover", a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.takeoverCommand(), a.fsckCommand())
+	group("Back up and recover", a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.takeoverCommand(),
+		a.fsckCommand())
 	root.AddCommand(a.benchCommand(), a.simCommand(), a.versionCommand())
 }
 
@@ -81,7 +82,8 @@ func explainFlag(c *command, err error) error {
 		return better
 	}
 	var unknown *pflag.NotExistError
-	if errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" && unknown.GetSpecifiedShortnames() != "" {
+	if errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" &&
+		unknown.GetSpecifiedShortnames() != "" {
 		negative := fmt.Sprintf("%q is less than nothing", "-"+unknown.GetSpecifiedShortnames())
 		if c.CommandPath() == "tiercel quota set" {
 			return errors.New(negative + "; 'tiercel quota remove TENANT' takes a limit away")
@@ -105,9 +107,11 @@ func wantArgs(least, most int, names string) cobra.PositionalArgs {
 	return func(c *command, args []string) error {
 		switch {
 		case len(args) > max(0, most) && most >= 0 && c.HasAvailableSubCommands() && nearVerb(c, args[0]) != "":
-			return fmt.Errorf("unknown command %q for %q; did you mean %s?", args[0], c.CommandPath(), nearVerb(c, args[0]))
+			return fmt.Errorf("unknown command %q for %q; did you mean %s?", args[0], c.CommandPath(),
+				nearVerb(c, args[0]))
 		case most == 0 && len(args) > 0 && c.HasAvailableSubCommands():
-			return fmt.Errorf("unknown command %q for %q; there are %s", args[0], c.CommandPath(), strings.Join(verbsOf(c), ", "))
+			return fmt.Errorf("unknown command %q for %q; there are %s", args[0], c.CommandPath(),
+				strings.Join(verbsOf(c), ", "))
 		case most == 0 && len(args) > 0:
 			return fmt.Errorf("%q is unexpected: no arguments are taken", args[0])
 		case len(args) < least:
@@ -148,7 +152,8 @@ func noTopic(c *command, word string) error {
 	case !c.HasAvailableSubCommands():
 		return fmt.Errorf("there is no verb %q: '%s' has none below it", word, c.CommandPath())
 	}
-	return fmt.Errorf("there is no verb %q below '%s'; there are %s", word, c.CommandPath(), strings.Join(verbsOf(c), ", "))
+	return fmt.Errorf("there is no verb %q below '%s'; there are %s", word, c.CommandPath(),
+		strings.Join(verbsOf(c), ", "))
 }
 
 // nearVerb is the verb below c that word probably stands for.

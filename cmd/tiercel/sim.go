@@ -115,7 +115,8 @@ func (a *app) simulate(f *simFlags) error {
 			continue
 		}
 		fmt.Fprintf(a.stdout, "seed %d: hash %016x, %d events in %v of virtual time, %d operations; faults: %s\n",
-			p.Seed, out.Hash, out.Events, out.Elapsed.Round(time.Millisecond), len(out.History), orNone(simtest.DescribeFired(out.Fired)))
+			p.Seed, out.Hash, out.Events, out.Elapsed.Round(time.Millisecond), len(out.History),
+			orNone(simtest.DescribeFired(out.Fired)))
 		if again.Hash != out.Hash {
 			fmt.Fprintf(a.stdout, "  the second run has hash %016x: something is not deterministic\n", again.Hash)
 		}
@@ -134,7 +135,8 @@ func (a *app) simulate(f *simFlags) error {
 func (a *app) simulatedJSON(seed uint64, out *simtest.Outcome, same bool) error {
 	err := a.printJSON(map[string]any{
 		"seed": seed, "hash": fmt.Sprintf("%016x", out.Hash), "deterministic": same, "events": out.Events,
-		"virtual_ms": out.Elapsed.Milliseconds(), "operations": len(out.History), "faults": out.Fired, "violations": append([]string{}, out.Violations...),
+		"virtual_ms": out.Elapsed.Milliseconds(), "operations": len(out.History), "faults": out.Fired,
+		"violations": append([]string{}, out.Violations...),
 	})
 	if err == nil && (len(out.Violations) > 0 || !same) {
 		err = errReported
@@ -151,7 +153,8 @@ func orNone(text string) string {
 
 // replay prints the one command that shows the same run again.
 func (f *simFlags) replay(out io.Writer, seed uint64) {
-	command := fmt.Sprintf("tiercel sim --seed %d --nodes %d --clients %d --operations %d --fault-count %d --horizon %v",
+	command := fmt.Sprintf(
+		"tiercel sim --seed %d --nodes %d --clients %d --operations %d --fault-count %d --horizon %v",
 		seed, f.nodes, f.clients, f.ops, f.count, f.horizon)
 	if len(f.faults) > 0 {
 		command += fmt.Sprintf(" --faults %q", strings.Join(f.faults, ","))

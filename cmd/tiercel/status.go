@@ -71,7 +71,8 @@ func (s clusterStatus) table() string {
 	}
 	row("workers", "%s", s.workers())
 	if c := s.Capacity; c != nil {
-		row("capacity", "%s free of %s, %s used", config.FormatBytes(c.FreeBytes), config.FormatBytes(c.TotalBytes), config.FormatBytes(c.UsedBytes))
+		row("capacity", "%s free of %s, %s used", config.FormatBytes(c.FreeBytes), config.FormatBytes(c.TotalBytes),
+			config.FormatBytes(c.UsedBytes))
 		if at := c.ForecastFullAt; at != nil {
 			row("forecast", "full on %s at the present growth", at.Time().Format(time.DateOnly))
 		}
@@ -79,13 +80,15 @@ func (s clusterStatus) table() string {
 		row("capacity", "unknown")
 	}
 	if f := s.Files; f != nil {
-		row("files", "%d, %s of content, %s on disk", f.Count, config.FormatBytes(f.LogicalBytes), config.FormatBytes(f.RawBytes))
+		row("files", "%d, %s of content, %s on disk", f.Count, config.FormatBytes(f.LogicalBytes),
+			config.FormatBytes(f.RawBytes))
 	} else {
 		row("files", "unknown")
 	}
 	row("debt", "%s", s.debt())
 	if r := s.Archive; r != nil {
-		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex, seconds(r.LagSeconds))
+		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,
+			seconds(r.LagSeconds))
 	}
 	row("license", "%s", licenseLine(s.License))
 	return b.String()

@@ -58,7 +58,8 @@ func outcomeOf(s transfer.Summary) error {
 	case s.FailedFiles == 1:
 		return reported(s.Failed[0].Code, "%s: %s", s.Failed[0].Path, s.Failed[0].Error)
 	}
-	return reported(s.Failed[0].Code, "%d files failed; the first: %s: %s", s.FailedFiles, s.Failed[0].Path, s.Failed[0].Error)
+	return reported(s.Failed[0].Code,
+		"%d files failed; the first: %s: %s", s.FailedFiles, s.Failed[0].Path, s.Failed[0].Error)
 }
 
 func (a *app) notes(s transfer.Summary) {
@@ -66,10 +67,12 @@ func (a *app) notes(s transfer.Summary) {
 		fmt.Fprintln(a.stderr, "tiercel: "+note)
 	}
 	if s.SkippedSymlinks > 0 {
-		fmt.Fprintf(a.stderr, "tiercel: skipped %s; --follow stores what they point to\n", counted(int(s.SkippedSymlinks), "symlink"))
+		fmt.Fprintf(a.stderr,
+			"tiercel: skipped %s; --follow stores what they point to\n", counted(int(s.SkippedSymlinks), "symlink"))
 	}
 	if s.SkippedSpecial > 0 {
-		fmt.Fprintf(a.stderr, "tiercel: skipped %s (pipes, sockets, devices)\n", counted(int(s.SkippedSpecial), "special file"))
+		fmt.Fprintf(a.stderr,
+			"tiercel: skipped %s (pipes, sockets, devices)\n", counted(int(s.SkippedSpecial), "special file"))
 	}
 }
 

@@ -71,9 +71,11 @@ quarantine/ and it comes back as a new node.`,
 
 // takeoverDone describes a takeover for the audit log.
 func takeoverDone(t *actors.Takeover) string {
-	done := fmt.Sprintf("made the only voter, at generation %d, fork %s, after log index %d; left behind %s", t.Generation, t.Fork, t.At, counted(len(t.Superseded), "member"))
+	done := fmt.Sprintf("made the only voter, at generation %d, fork %s, after log index %d; left behind %s",
+		t.Generation, t.Fork, t.At, counted(len(t.Superseded), "member"))
 	if t.Left != nil {
-		done += fmt.Sprintf(", who alone hold %s with %s, of %s", counted(t.Left.Volumes, "volume"), config.FormatBytes(int64(t.Left.Bytes)), counted(int(t.Left.Files), "file"))
+		done += fmt.Sprintf(", who alone hold %s with %s, of %s", counted(t.Left.Volumes, "volume"),
+			config.FormatBytes(int64(t.Left.Bytes)), counted(int(t.Left.Files), "file"))
 	}
 	return done
 }
@@ -88,7 +90,8 @@ func existingDir(op, dir string) (vfs.FS, error) {
 
 func takeoverJSON(t *actors.Takeover, done bool) map[string]any {
 	out := map[string]any{
-		"node": t.Node, "cluster_id": t.ClusterID, "generation": t.Generation, "log_end": t.At, "committed": t.Committed,
+		"node": t.Node, "cluster_id": t.ClusterID, "generation": t.Generation, "log_end": t.At,
+		"committed":   t.Committed,
 		"left_behind": len(t.Superseded), "left_behind_only": t.Left, "done": done, "fork": nil, "last_write_at": nil,
 	}
 	if t.Fork != "" {

@@ -24,9 +24,10 @@ func (a *app) tierCommand() *command {
 		Long: `Shows the three tiers: how many copies each keeps, when a write counts as stored, on which
 disks, and which paths belong to it. 'tiercel tier set' changes one, and says what happens
 to existing copies.`,
-		Example: "  tiercel tier\n  tiercel tier move 2 /models/old.bin\n  tiercel tier set 3 --copies 2 --prefix /tmp/ --prefix /cache/",
-		Args:    wantArgs(0, 0, ""),
-		RunE:    func(c *command, _ []string) error { return a.showTiers(c, &r, 0) },
+		Example: "  tiercel tier\n  tiercel tier move 2 /models/old.bin\n  tiercel tier set 3 --copies 2 --prefix " +
+			"/tmp/ --prefix /cache/",
+		Args: wantArgs(0, 0, ""),
+		RunE: func(c *command, _ []string) error { return a.showTiers(c, &r, 0) },
 	}
 	r.addTo(cmd.Flags())
 	cmd.AddCommand(a.showTierCommand(), a.setTierCommand(), a.moveTierCommand())
@@ -68,7 +69,8 @@ func tierArgument(text string) (int, error) {
 
 // showTiers prints all tiers, or only one.
 func (a *app) showTiers(c *command, r *remote, only int) error {
-	list, raw, err := fetch(a, c, r, func(ctx context.Context, conn *tiercel.Client) (api.TierList, error) { return conn.Tiers(ctx) })
+	list, raw, err := fetch(a, c, r,
+		func(ctx context.Context, conn *tiercel.Client) (api.TierList, error) { return conn.Tiers(ctx) })
 	if err != nil || r.output == "json" && only == 0 {
 		return a.orJSON(raw, err)
 	}
@@ -96,14 +98,16 @@ func printTiers(out io.Writer, tiers []api.TierInfo) error {
 		for _, s := range i.Suffixes {
 			paths = append(paths, "*"+s)
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", i.ID, i.Name, i.Copies, i.MinCopies, i.Replication, i.Consistency, i.DiskPreference, strings.Join(paths, " "))
+		fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", i.ID, i.Name, i.Copies, i.MinCopies, i.Replication,
+			i.Consistency, i.DiskPreference, strings.Join(paths, " "))
 	}
 	return t.Flush()
 }
 
 // tierFlagNames are the flags of the API's fields.
 var tierFlagNames = []struct{ field, flag string }{
-	{"copies", "--copies"}, {"min_copies", "--min-copies"}, {"disk_preference", "--disk"}, {"prefixes", "--prefix"}, {"suffixes", "--suffix"},
+	{"copies", "--copies"}, {"min_copies", "--min-copies"}, {"disk_preference", "--disk"}, {"prefixes", "--prefix"},
+	{"suffixes", "--suffix"},
 }
 
 // tierFlags are the fields of a tier that can be set.
@@ -154,9 +158,11 @@ them.`,
 			}
 			switch {
 			case t.JobID == nil && f.copies != "":
-				fmt.Fprintln(a.stdout, "volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
+				fmt.Fprintln(a.stdout,
+					"volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
 			case t.JobID != nil:
-				fmt.Fprintf(a.stdout, "job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
+				fmt.Fprintf(a.stdout,
+					"job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
 			}
 			printWarnings(a.stdout, t.Warnings)
 			return nil
@@ -168,14 +174,17 @@ them.`,
 	flags.StringVar(&f.minCopies, "min-copies", "", "refuse writes with fewer than `N` copies, or default")
 	flags.StringVar(&f.disk, "disk", "", "`TYPE` of disk that is preferred: nvme, ssd, hdd, any, or default")
 	flags.StringArrayVar(&f.prefixes, "prefix", nil, "`PREFIX` of paths that belong to the tier; may be repeated")
-	flags.StringArrayVar(&f.suffixes, "suffix", nil, "`SUFFIX` of file names that belong to the tier, such as .emm; may be repeated")
+	flags.StringArrayVar(&f.suffixes, "suffix", nil,
+		"`SUFFIX` of file names that belong to the tier, such as .emm; may be repeated")
 	return cmd
 }
 
 // fields returns the change that the given flags describe.
 func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 	fields := api.TierChange{}
-	for _, number := range []struct{ flag, key, text string }{{"copies", "copies", f.copies}, {"min-copies", "min_copies", f.minCopies}} {
+	for _, number := range []struct{ flag, key, text string }{
+		{"copies", "copies", f.copies}, {"min-copies", "min_copies", f.minCopies},
+	} {
 		if !c.Flags().Changed(number.flag) {
 			continue
 		}
@@ -184,7 +193,9 @@ func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 		case number.text == "default":
 			fields[number.key] = nil
 		case err != nil:
-			return nil, &usageError{err: fmt.Errorf("--%s %q is neither a number nor the word default", number.flag, number.text)}
+			return nil, &usageError{
+				err: fmt.Errorf("--%s %q is neither a number nor the word default", number.flag, number.text),
+			}
 		default:
 			fields[number.key] = n
 		}
@@ -210,7 +221,9 @@ func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 		}
 	}
 	if len(fields) == 0 {
-		return nil, &usageError{err: errors.New("nothing to change: give --copies, --min-copies, --disk, --prefix or --suffix")}
+		return nil, &usageError{
+			err: errors.New("nothing to change: give --copies, --min-copies, --disk, --prefix or --suffix"),
+		}
 	}
 	return fields, nil
 }

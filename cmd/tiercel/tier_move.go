@@ -67,7 +67,8 @@ func moveTier(c *command, conn *tiercel.Client, path string, recursive bool, tie
 		done, err := conn.Retier(c.Context(), request)
 		if !recursive && model.CodeOf(err) == model.CodeNotFound {
 			if holds, failed := conn.Holds(c.Context(), path); failed == nil && holds {
-				return model.Errorf(model.CodeNotFound, "tier move", "there is no file %s, but there are files below it; -r %s/ takes them all", path, path)
+				return model.Errorf(model.CodeNotFound, "tier move",
+					"there is no file %s, but there are files below it; -r %s/ takes them all", path, path)
 			}
 		}
 		if err != nil {
@@ -95,11 +96,13 @@ func (a *app) reportTierMove(r *remote, tier int, sum *api.Retiered) error {
 		}
 	}
 	if r.output != "json" && !r.quiet {
-		fmt.Fprintf(a.stdout, "moved %s, %s, to tier %d; %d were there already\n", counted(int(sum.Moved), "file"), config.FormatBytes(sum.MovedBytes), tier, sum.Unchanged)
+		fmt.Fprintf(a.stdout, "moved %s, %s, to tier %d; %d were there already\n", counted(int(sum.Moved), "file"),
+			config.FormatBytes(sum.MovedBytes), tier, sum.Unchanged)
 	}
 	if len(sum.Failed) == 0 {
 		return nil
 	}
 	first := sum.Failed[0]
-	return reported(model.Code(first.Code), "%s could not be moved; the first: %s: %s", counted(len(sum.Failed), "file"), first.Path, first.Message)
+	return reported(model.Code(first.Code),
+		"%s could not be moved; the first: %s: %s", counted(len(sum.Failed), "file"), first.Path, first.Message)
 }

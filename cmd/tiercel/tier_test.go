@@ -9,7 +9,8 @@ import (
 	"tiercel/clients/go/clienttest"
 )
 
-const tierOne = `{"id":1,"name":"critical","replication":"sync","copies":3,"consistency":"strong","min_copies":2,"disk_preference":"ssd","prefixes":["/models/"],"suffixes":[".emm"]}`
+const tierOne = `{"id":1,"name":"critical","replication":"sync","copies":3,"consistency":"strong","min_copies":2,` +
+	`"disk_preference":"ssd","prefixes":["/models/"],"suffixes":[".emm"]}`
 
 func TestTier_ShowsAndSets(t *testing.T) {
 	c := newCLI(t)
@@ -20,21 +21,34 @@ func TestTier_ShowsAndSets(t *testing.T) {
 	assert.JSONEq(t, tierOne, c.must("tier", "show", "1", "-o", "json"))
 
 	c.server.Say("PUT /tiers/3/config", said(`{"id":3,"name":"rebuildable","copies":2,"job_id":"21"}`))
-	assert.Contains(t, c.must("tier", "set", "3", "--copies", "2", "--min-copies", "default", "--disk", "default", "--prefix", "/a/", "--prefix", "/b/", "--suffix", ""), "job 21 adapts the copies")
+	assert.Contains(t, c.must("tier", "set", "3", "--copies", "2", "--min-copies", "default", "--disk", "default",
+		"--prefix", "/a/", "--prefix", "/b/", "--suffix", ""), "job 21 adapts the copies")
 	asked := c.server.Asked
-	assert.JSONEq(t, `{"copies":2,"min_copies":null,"disk_preference":null,"prefixes":["/a/","/b/"],"suffixes":[]}`, asked[len(asked)-1].Body)
+	assert.JSONEq(t, `{"copies":2,"min_copies":null,"disk_preference":null,"prefixes":["/a/","/b/"],"suffixes":[]}`,
+		asked[len(asked)-1].Body)
 }
 
 func TestTierSet_ARefusalNamesTheFlags(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("PUT /tiers/1/config",
-		clienttest.Answer{Status: 400, Body: "invalid_argument", Details: map[string]string{"min_copies": "must be whole", "copies": "is 0", "disk_preference": "is no disk"}},
-		clienttest.Answer{Status: 400, Body: "invalid_argument", Details: map[string]string{"prefixes": "\"tmp\": a prefix begins with \"/\""}},
-		clienttest.Answer{Status: 400, Body: "invalid_argument", Details: map[string]string{"copies": "is 0", "strange": "x"}},
+		clienttest.Answer{
+			Status: 400, Body: "invalid_argument",
+			Details: map[string]string{
+				"min_copies": "must be whole", "copies": "is 0", "disk_preference": "is no disk",
+			},
+		},
+		clienttest.Answer{
+			Status: 400, Body: "invalid_argument",
+			Details: map[string]string{"prefixes": "\"tmp\": a prefix begins with \"/\""},
+		},
+		clienttest.Answer{
+			Status: 400, Body: "invalid_argument", Details: map[string]string{"copies": "is 0", "strange": "x"},
+		},
 		clienttest.Answer{Status: 403, Body: "license_denied"})
 	set := []string{"tier", "set", "1", "--copies", "0", "--min-copies", "1", "--disk", "tape"}
 	for _, want := range []string{
-		"tiercel: 3 problems, nothing was changed: --copies: is 0; --min-copies: must be whole; --disk: is no disk\nSee 'tiercel tier set --help'.\n",
+		"tiercel: 3 problems, nothing was changed: --copies: is 0; --min-copies: must be whole; --disk: is no disk\n" +
+			"See 'tiercel tier set --help'.\n",
 		"tiercel: --prefix: \"tmp\": a prefix begins with \"/\"\nSee 'tiercel tier set --help'.\n",
 		"tiercel: tier 1: refused by the test (invalid_argument)\nSee 'tiercel tier set --help'.\n",
 	} {
@@ -47,15 +61,19 @@ func TestTierSet_ARefusalNamesTheFlags(t *testing.T) {
 
 func TestConfigSet_ListsEveryProblemAndAsksForNothing(t *testing.T) {
 	c := newCLI(t)
-	o := c.run("config", "set", "nokey=1", "scrub_bytes_per_second=fast", "placement.weights.io_load=7", "word", "rebalance.automatic=maybe", "version=3",
+	o := c.run("config", "set", "nokey=1", "scrub_bytes_per_second=fast", "placement.weights.io_load=7", "word",
+		"rebalance.automatic=maybe", "version=3",
 		"compaction.merge_below_bytes=1MiB/s", "scrub_bytes_per_second=1", "rebalance.spread=default")
 	assert.Equal(t, exitUsage, o.status)
 	assert.Empty(t, c.server.Requests)
 	assert.Contains(t, o.stderr, "tiercel: 8 problems, nothing was changed: ")
 	for _, problem := range []string{
-		`scrub_bytes_per_second: "fast" is not a size; write bytes, or a number with KiB, MiB, GiB, TiB, kB, MB, GB or TB, for each second: 50MiB/s`,
-		`placement.weights.io_load: "7" is not a number from 0 to 1`, `"word" is not KEY=VALUE`, `rebalance.automatic: "maybe" is neither true nor false`,
-		"--if-version says which one is meant", `compaction.merge_below_bytes: "1MiB/s" is not a size; write bytes, or a number with KiB, MiB, GiB, TiB, kB, MB, GB or TB;`,
+		`scrub_bytes_per_second: "fast" is not a size; write bytes, or a number with KiB, MiB, GiB, TiB, kB, MB, ` +
+			`GB or TB, for each second: 50MiB/s`,
+		`placement.weights.io_load: "7" is not a number from 0 to 1`, `"word" is not KEY=VALUE`,
+		`rebalance.automatic: "maybe" is neither true nor false`,
+		"--if-version says which one is meant", `compaction.merge_below_bytes: "1MiB/s" is not a size; ` +
+			`write bytes, or a number with KiB, MiB, GiB, TiB, kB, MB, GB or TB;`,
 		"scrub_bytes_per_second is given twice", `there is no key "nokey"; 'tiercel config keys' lists them`,
 	} {
 		assert.Contains(t, o.stderr, problem)
@@ -67,15 +85,19 @@ func TestConfigSet_GoesBackToDefaultsAndTakesAVersion(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("GET /cluster/config", said(`{"version":12}`))
 	c.server.Say("PUT /cluster/config", said(`{"version":13}`))
-	c.must("config", "set", "scrub_bytes_per_second=default", "rebalance.automatic=default", "disk.warn_used_share=default", "--if-version", "7")
+	c.must("config", "set", "scrub_bytes_per_second=default", "rebalance.automatic=default",
+		"disk.warn_used_share=default", "--if-version", "7")
 	require.Len(t, c.server.Asked, 1, "the version need not be asked for")
 	assert.Equal(t, "7", c.server.Asked[0].IfMatch)
-	assert.JSONEq(t, `{"scrub_bytes_per_second":8388608,"rebalance":{"automatic":true},"disk":{"warn_used_share":0.8}}`, c.server.Asked[0].Body)
+	assert.JSONEq(t, `{"scrub_bytes_per_second":8388608,"rebalance":{"automatic":true},"disk":{"warn_used_share":0.8}}`,
+		c.server.Asked[0].Body)
 }
 
 func TestConfig_GetsAndSets(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/config", said(`{"version":12,"background_bytes_per_second":0,"scrub_bytes_per_second":8388608,"compaction":{"merge_below_bytes":67108864},"rebalance":{"spread":0.1,"automatic":true}}`))
+	c.server.Say("GET /cluster/config", said(`{"version":12,"background_bytes_per_second":0,`+
+		`"scrub_bytes_per_second":8388608,"compaction":{"merge_below_bytes":67108864},"rebalance":{"spread":0.1,`+
+		`"automatic":true}}`))
 	assert.Equal(t, `background_bytes_per_second 0 (no limit)
 compaction.merge_below_bytes 64.0 MiB
 rebalance.automatic true
@@ -88,20 +110,27 @@ version 12`, lines(c.must("config")))
 	assert.Equal(t, exitUsage, o.status)
 	assert.Contains(t, o.stderr, "did you mean rebalance.spread?")
 	for key, hint := range map[string]string{
-		"rebalance": "did you mean rebalance.automatic or rebalance.spread?", "rebalance.sp": "did you mean rebalance.spread?",
-		"spread": "did you mean rebalance.spread?", "colour": "'tiercel config keys' lists them",
+		"rebalance":    "did you mean rebalance.automatic or rebalance.spread?",
+		"rebalance.sp": "did you mean rebalance.spread?",
+		"spread":       "did you mean rebalance.spread?", "colour": "'tiercel config keys' lists them",
 	} {
 		o := c.run("config", "get", key)
 		assert.Equal(t, exitUsage, o.status, key)
 		assert.Contains(t, o.stderr, hint, key)
 	}
 
-	c.server.Say("PUT /cluster/config", said(`{"version":13}`), clienttest.Answer{Status: 412, Body: "precondition_failed"}, clienttest.Answer{Status: 400, Body: "invalid_argument"})
-	set := []string{"config", "set", "scrub_bytes_per_second=20MiB/s", "rebalance.spread=0.2", "rebalance.automatic=false", "compaction.merge_below_bytes=1KiB", "x.y=odd"}
+	c.server.Say("PUT /cluster/config", said(`{"version":13}`),
+		clienttest.Answer{Status: 412, Body: "precondition_failed"},
+		clienttest.Answer{Status: 400, Body: "invalid_argument"})
+	set := []string{
+		"config", "set", "scrub_bytes_per_second=20MiB/s", "rebalance.spread=0.2", "rebalance.automatic=false",
+		"compaction.merge_below_bytes=1KiB", "x.y=odd",
+	}
 	assert.Equal(t, "version 13", lines(c.must(set...)))
 	last := c.server.Asked[len(c.server.Asked)-1]
 	assert.Equal(t, "12", last.IfMatch, "what somebody else has changed is not overwritten")
-	assert.JSONEq(t, `{"scrub_bytes_per_second":20971520,"rebalance":{"spread":0.2,"automatic":false},"compaction":{"merge_below_bytes":1024},"x":{"y":"odd"}}`, last.Body)
+	assert.JSONEq(t, `{"scrub_bytes_per_second":20971520,"rebalance":{"spread":0.2,"automatic":false},`+
+		`"compaction":{"merge_below_bytes":1024},"x":{"y":"odd"}}`, last.Body)
 	assert.Equal(t, exitFailed, c.run(set...).status)
 	o = c.run(set...)
 	assert.Equal(t, exitUsage, o.status)
@@ -145,7 +174,8 @@ the file at /models/a, version 4, 2.0 KiB, is in tier 2: asked for when it was s
 it lies on n-3
 volume 2, sealed, on n-3
 because: n-3 0.50`, lines(c.must("explain", "/models/a", "--size", "2GiB", "--tier", "2", "--from", "n-3")))
-	assert.Equal(t, "GET /cluster/placement/explain?from=n-3&path=%2Fmodels%2Fa&size=2147483648&tier=2", c.server.Asked[0].Line)
+	assert.Equal(t,
+		"GET /cluster/placement/explain?from=n-3&path=%2Fmodels%2Fa&size=2147483648&tier=2", c.server.Asked[0].Line)
 	assert.Contains(t, c.must("explain", "/x"), "there is no file at /x")
 }
 
@@ -165,7 +195,9 @@ func TestStatus_ShowsDebtByTierAndAge(t *testing.T) {
 	s := clusterStatus{}
 	assert.Contains(t, s.table(), "debt       unknown")
 	c := newCLI(t)
-	c.server.Say("GET /cluster/status", said(`{"replication":{"debt_bytes":{"1":2048,"2":0,"3":1},"oldest_debt_seconds":7.4},"workers":{"total":2,"healthy":2,"draining":1}}`), said(`{"replication":{"debt_bytes":{"1":0}}}`))
+	c.server.Say("GET /cluster/status", said(`{"replication":{"debt_bytes":{"1":2048,"2":0,"3":1},`+
+		`"oldest_debt_seconds":7.4},"workers":{"total":2,"healthy":2,"draining":1}}`),
+		said(`{"replication":{"debt_bytes":{"1":0}}}`))
 	table := c.must("status")
 	assert.Contains(t, table, "debt       2.0 KiB of tier 1, 1 B of tier 3, for 7s at most")
 	assert.Contains(t, table, "workers    2: 2 healthy, 1 draining")

@@ -103,7 +103,9 @@ the rights of read-write.`,
 			case e.Name == "":
 				return &usageError{err: errors.New("give the token a --name, which goes into logs")}
 			case (e.Tenant != "") == e.Cluster:
-				return &usageError{err: errors.New("give either --tenant TENANT, to bind the token to one tenant, or --cluster")}
+				return &usageError{
+					err: errors.New("give either --tenant TENANT, to bind the token to one tenant, or --cluster"),
+				}
 			}
 			if problems := e.Check(); len(problems) > 0 {
 				return &usageError{err: errors.Join(problems...)}
@@ -112,7 +114,10 @@ the rights of read-write.`,
 				return err
 			}
 			if output == "json" {
-				return a.printJSON(map[string]any{"name": e.Name, "role": e.Role, "tenant": e.Tenant, "cluster": e.Cluster, "file": file, "token": secret, "remark": e.Remark()})
+				return a.printJSON(map[string]any{
+					"name": e.Name, "role": e.Role, "tenant": e.Tenant, "cluster": e.Cluster, "file": file,
+					"token": secret, "remark": e.Remark(),
+				})
 			}
 			a.complain(fmt.Sprintf("added %s to %s; keep the token, it is not shown again", e.Name, file))
 			if remark := e.Remark(); remark != "" {
@@ -129,7 +134,8 @@ the rights of read-write.`,
 	completeFlag(cmd, "role", "read-only", "read-write", "admin", "link")
 	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
 	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
-	flags.StringVar(&expires, "expires", "", "`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
+	flags.StringVar(&expires, "expires", "",
+		"`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
 	addOutput(flags, &output)
 	return cmd
 }
@@ -168,7 +174,10 @@ type shownToken struct {
 }
 
 func showToken(e *access.Entry) shownToken {
-	t := shownToken{Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, Expired: e.Expired(time.Now()), Remark: e.Remark()}
+	t := shownToken{
+		Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, Expired: e.Expired(time.Now()),
+		Remark: e.Remark(),
+	}
 	if !e.Expires.IsZero() {
 		t.Expires = &e.Expires
 	}
@@ -257,7 +266,9 @@ the reload ('tiercel audit --action "reload tokens"') and later uses of the toke
 			if _, err := fmt.Fprintf(a.stdout, "revoked %s in %s\n", args[0], file); err != nil {
 				return err
 			}
-			a.complain(fmt.Sprintf("note: nodes that read %s refuse it within seconds; give the file to those that read another copy. 'tiercel token list --file %s' shows who is left", file, file))
+			a.complain(fmt.Sprintf("note: nodes that read %s refuse it within seconds; "+
+				"give the file to those that read another copy. 'tiercel token list --file %s' shows who is left", file,
+				file))
 			return nil
 		},
 	}

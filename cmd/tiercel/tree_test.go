@@ -79,7 +79,8 @@ func TestTree_EveryVerbThatPrintsAResultTakesOutputJSON(t *testing.T) {
 	// Why the others do not: they run until they are stopped, what they print is a file or
 	// one word for a pipe, or they only name their verbs.
 	without := []string{"tiercel server", "tiercel dev", "tiercel config example",
-		"tiercel license issue", "tiercel license keygen", "tiercel token hash", "tiercel license", "tiercel token", "tiercel key", "tiercel certs"}
+		"tiercel license issue", "tiercel license keygen", "tiercel token hash", "tiercel license", "tiercel token",
+		"tiercel key", "tiercel certs"}
 	for _, c := range tree(t) {
 		path := c.CommandPath()
 		if !c.Runnable() || strings.HasPrefix(path, "tiercel completion") || slices.Contains(without, path) {
@@ -114,8 +115,9 @@ func TestTree_ASlipInAFlagOfAnyVerbIsWrongUsageWithTheNearest(t *testing.T) {
 
 func TestTree_ASlipInAVerbIsWrongUsageWithTheNearest(t *testing.T) {
 	for line, want := range map[string]string{
-		"stauts": "status", "workers shwo n-1": "show", "config ste a=1": "set", "config exmaple": "example", "jobs puase 1": "pause",
-		"tier sett 1": "set", "master promot n-1": "promote",
+		"stauts": "status", "workers shwo n-1": "show", "config ste a=1": "set", "config exmaple": "example",
+		"jobs puase 1": "pause",
+		"tier sett 1":  "set", "master promot n-1": "promote",
 	} {
 		o := newCLI(t).run(strings.Fields(line)...)
 		assert.Equal(t, exitUsage, o.status, line)
@@ -137,10 +139,16 @@ func TestTree_CompletionIsThereForEveryShellAndKnowsValues(t *testing.T) {
 
 func TestTree_CompletionKnowsTiersAndAsksTheServerForWorkers(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/workers", clienttest.Answer{Body: `{"workers":[{"worker_id":"n-aa","address":"h:1","state":"healthy","role":"master"},{"worker_id":"n-bb","address":"i:1","state":"degraded","role":"voter"}]}`})
+	c.server.Say("GET /cluster/workers",
+		clienttest.Answer{
+			Body: `{"workers":[{"worker_id":"n-aa","address":"h:1","state":"healthy","role":"master"},` +
+				`{"worker_id":"n-bb","address":"i:1","state":"degraded","role":"voter"}]}`,
+		})
 	for _, line := range []string{"tier set", "tier show", "tier move"} {
-		assert.Equal(t, "1\tcritical\n2\timportant\n3\trebuildable\n:4\n", c.must(append(append([]string{"__complete"}, strings.Fields(line)...), "")...), line)
-		assert.Equal(t, ":4\n", c.must(append(append([]string{"__complete"}, strings.Fields(line)...), "1", "")...), "what follows is no file of this machine")
+		assert.Equal(t, "1\tcritical\n2\timportant\n3\trebuildable\n:4\n",
+			c.must(append(append([]string{"__complete"}, strings.Fields(line)...), "")...), line)
+		assert.Equal(t, ":4\n", c.must(append(append([]string{"__complete"}, strings.Fields(line)...), "1", "")...),
+			"what follows is no file of this machine")
 	}
 	for _, line := range []string{"drain", "workers show", "workers remove", "master promote"} {
 		args := append(append([]string{"__complete"}, strings.Fields(line)...), "--token", "x", "")
@@ -167,7 +175,8 @@ func TestConfigKeys_ListsEveryKeyAndAsksNoServer(t *testing.T) {
 	c := newCLI(t)
 	table := c.must("config", "keys")
 	for _, f := range settings.All() {
-		assert.Regexp(t, `(?m)^`+regexp.QuoteMeta(f.Key)+` +`+regexp.QuoteMeta(string(f.Kind))+` +`+regexp.QuoteMeta(defaultOf(f))+` +`+regexp.QuoteMeta(f.About)+`$`, table)
+		assert.Regexp(t, `(?m)^`+regexp.QuoteMeta(f.Key)+` +`+regexp.QuoteMeta(string(f.Kind))+` +`+
+			regexp.QuoteMeta(defaultOf(f))+` +`+regexp.QuoteMeta(f.About)+`$`, table)
 	}
 	assert.Regexp(t, `(?m)^scrub_bytes_per_second +whole number +8\.0 MiB/s +Bytes`, table)
 	assert.Regexp(t, `(?m)^disk.warn_used_share +share, 0 to 1 +0\.8 +Used`, table)
@@ -191,7 +200,9 @@ func TestServerCheck_ShowsEverySettingWithItsSourceOrAllProblems(t *testing.T) {
 	c.environ = []string{"TIERCEL_RAK=r-7"}
 	o := c.run("server", "--check", "--disk-type", "tape", "--htpp", "x")
 	assert.Equal(t, exitUsage, o.status)
-	for _, want := range []string{"3 problems", "did you mean --http?", "did you mean TIERCEL_RACK?", `"tape" is not one of`} {
+	for _, want := range []string{
+		"3 problems", "did you mean --http?", "did you mean TIERCEL_RACK?", `"tape" is not one of`,
+	} {
 		assert.Contains(t, o.stderr, want)
 	}
 	assert.Empty(t, o.stdout)
@@ -204,8 +215,10 @@ func TestServerCheck_ReadsTheFilesThatAreNamed(t *testing.T) {
 	require.NoError(t, os.WriteFile(wrong, []byte("no: [such"), 0o600))
 	missing := func(name string) string { return filepath.Join(dir, name) }
 	for _, args := range [][]string{
-		{"--license", wrong, "--auth-tokens", missing("tokens"), "--tls-ca", missing("ca"), "--tls-cert", missing("crt"), "--tls-key", missing("key")},
-		{"--license", missing("license"), "--auth-tokens", wrong, "--tls-ca", wrong, "--tls-cert", wrong, "--tls-key", wrong},
+		{"--license", wrong, "--auth-tokens", missing("tokens"), "--tls-ca", missing("ca"), "--tls-cert",
+			missing("crt"), "--tls-key", missing("key")},
+		{"--license", missing("license"), "--auth-tokens", wrong, "--tls-ca", wrong, "--tls-cert", wrong,
+			"--tls-key", wrong},
 	} {
 		for _, start := range []bool{false, true} {
 			all := append([]string{"server", "--data-dir", missing("data")}, args...)
@@ -243,7 +256,8 @@ func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("POST /retier",
 		said(`{"moved":2,"unchanged":1,"moved_bytes":10,"failed":[],"next":"/a/m"}`),
-		said(`{"moved":1,"unchanged":0,"moved_bytes":5,"failed":[{"path":"/a/z","code":"cluster_full","message":"no room"}],"next":""}`))
+		said(`{"moved":1,"unchanged":0,"moved_bytes":5,"failed":[{"path":"/a/z","code":"cluster_full","message":"no `+
+			`room"}],"next":""}`))
 	o := c.run("tier", "move", "3", "-r", "/a/")
 	assert.Equal(t, exitFailed, o.status)
 	assert.Equal(t, "moved 3 files, 15 B, to tier 3; 1 were there already\n", o.stdout)
@@ -255,8 +269,12 @@ func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
 	c.server.Say("POST /retier", said(`{"moved":1,"unchanged":0,"moved_bytes":5,"failed":[],"next":""}`))
 	assert.Equal(t, "moved 1 file, 5 B, to tier 1; 0 were there already\n", c.must("tier", "move", "1", "/a/b"))
 	c.server.Say("POST /retier", clienttest.Answer{Status: 404, Body: "not_found"})
-	assert.Contains(t, c.run("tier", "move", "1", "/a/none").stderr, "tiercel: move to tier 1: ", "in the words of the verb")
-	for line, want := range map[string]string{"tier move 4 /a": "is not 1", "tier move 1": "at least one PATH", "tier move 1 a": "is not a path", "tier move 1 /a/": "is not a path"} {
+	assert.Contains(t, c.run("tier", "move", "1", "/a/none").stderr, "tiercel: move to tier 1: ",
+		"in the words of the verb")
+	for line, want := range map[string]string{
+		"tier move 4 /a": "is not 1", "tier move 1": "at least one PATH", "tier move 1 a": "is not a path",
+		"tier move 1 /a/": "is not a path",
+	} {
 		o := c.run(strings.Fields(line)...)
 		assert.Equal(t, exitUsage, o.status, line)
 		assert.Contains(t, o.stderr, want)
@@ -276,6 +294,9 @@ func TestTierMove_OfADirectorySaysWhatTakesIt(t *testing.T) {
 	c.server.Say("POST /retier", clienttest.Answer{Status: 404, Body: "not_found"})
 	o := c.run("tier", "move", "3", "/a")
 	assert.Equal(t, exitFailed, o.status)
-	assert.Equal(t, "tiercel: tier move: there is no file /a, but there are files below it; -r /a/ takes them all (not_found)\n", o.stderr)
-	assert.Equal(t, "tiercel: move to tier 3: refused by the test (not_found)\n", c.run("tier", "move", "3", "/b").stderr)
+	assert.Equal(t,
+		"tiercel: tier move: there is no file /a, but there are files below it; -r /a/ takes them all (not_found)\n",
+		o.stderr)
+	assert.Equal(t,
+		"tiercel: move to tier 3: refused by the test (not_found)\n", c.run("tier", "move", "3", "/b").stderr)
 }

@@ -18,14 +18,19 @@ func firstLines(text string, n int) string {
 }
 
 func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
-	const workers = `{"workers":[{"worker_id":"n-1","address":"10.0.0.1:1","host":"east-1"},{"worker_id":"n-2","address":"10.0.0.2:1","host":"0123456789abcdef0123456789abcdef"}]}`
+	const workers = `{"workers":[{"worker_id":"n-1","address":"10.0.0.1:1","host":"east-1"},{"worker_id":"n-2",` +
+		`"address":"10.0.0.2:1","host":"0123456789abcdef0123456789abcdef"}]}`
 	for _, c := range []struct{ status, want string }{
 		{`{"state":"healthy","cluster_id":"c-1"}`, "state      healthy\ncluster    c-1"},
 		{`{"state":"degraded","warnings":["no heartbeat from n-1, n-2; start them","more is wrong"]}`,
-			"warning: no heartbeat from n-1 on east-1 (10.0.0.1:1), n-2 at 10.0.0.2:1\n  to do: start them\nwarning: more is wrong"},
-		{`{"state":"no_master","warnings":["there is no master: this node hears 1 of the 3 voters; start the others: n-1"]}`,
-			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1 on east-1 (10.0.0.1:1)"},
-		{`{"state":"no_master","warnings":["a node is starting"]}`, "warning: there is no master: a node is starting\n  to do: wait some seconds, and ask again"},
+			"warning: no heartbeat from n-1 on east-1 (10.0.0.1:1), n-2 at 10.0.0.2:1\n  to do: start them\nwarning: " +
+				"more is wrong"},
+		{`{"state":"no_master","warnings":["there is no master: this node hears 1 of the 3 voters; start the others: ` +
+			`n-1"]}`,
+			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: " +
+				"n-1 on east-1 (10.0.0.1:1)"},
+		{`{"state":"no_master","warnings":["a node is starting"]}`,
+			"warning: there is no master: a node is starting\n  to do: wait some seconds, and ask again"},
 		{`{"state":"no_master"}`, "critical: there is no master\n  to do: wait some seconds, and ask again"},
 		{`{"state":"degraded"}`, "warning: not all workers are healthy\n  helps: tiercel workers"},
 		{`{"state":"read_only","warnings":[{"severity":"critical","text":"all is full; delete files","command":"df"}]}`,
@@ -43,7 +48,9 @@ func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
 	c.server.Say("GET /cluster/workers", said(`{"workers":[{"worker_id":"n-1","state":"healthy","total_bytes":1},
 	 {"worker_id":"n-2","state":"decommissioned","missed_heartbeats":20,"host":"east-2","address":"10.0.0.2:1","silent_since":"2026-01-01T00:00:00Z"}]}`))
 	out := c.must("workers")
-	assert.Equal(t, "1 of 2 workers is down: n-2 on east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back", firstLines(out, 2))
+	assert.Equal(t, "1 of 2 workers is down: n-2 on east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: "+
+		"start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back",
+		firstLines(out, 2))
 	assert.Regexp(t, `n-2 +down for [0-9]+h`, out)
 	assert.NotContains(t, out, "decommissioned")
 }
@@ -60,7 +67,8 @@ func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
 	c.server.Say("GET /cluster/workers", said(`{"unchecked":true,"workers":[{"worker_id":"n-1","state":"healthy","http_address":"`+alive.URL+`"},
 	 {"worker_id":"n-2","state":"healthy","host":"east-2","address":"10.0.0.2:1","http_address":"`+dead.URL+`"}]}`))
 	out := c.must("workers", "--token", "secret")
-	assert.Equal(t, "there is no master; 1 of 2 workers is down: n-2 on east-2 (10.0.0.2:1)\n  to do: start the workers that are down; 'tiercel status' says how many are needed", firstLines(out, 2))
+	assert.Equal(t, "there is no master; 1 of 2 workers is down: n-2 on east-2 (10.0.0.2:1)\n  to do: "+
+		"start the workers that are down; 'tiercel status' says how many are needed", firstLines(out, 2))
 	assert.Regexp(t, `n-1 +answers`, out)
 	assert.Regexp(t, `n-2 +does not answer`, out)
 }
@@ -68,10 +76,13 @@ func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
 func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {
 	c := newCLI(t)
 	const done = `{"job_id":"7","kind":"adapt","state":"done"}`
-	c.server.Say("GET /cluster/jobs", said(`{"jobs":[`+done+`]}`), said(`{"jobs":[`+aJob("running", "1")+`,`+done+`,{"job_id":"6","kind":"scrub","state":"done","blockers":["a copy is damaged"]}]}`))
+	c.server.Say("GET /cluster/jobs", said(`{"jobs":[`+done+`]}`),
+		said(`{"jobs":[`+aJob("running", "1")+`,`+
+			done+`,{"job_id":"6","kind":"scrub","state":"done","blockers":["a copy is damaged"]}]}`))
 	assert.Equal(t, "nothing is under way, and nothing has failed\n1 job done: --all shows them, too\n", c.must("jobs"))
 	out := c.must("jobs")
-	assert.Equal(t, "scrub 6: it has ended, and leaves: a copy is damaged\n  to do: see 'tiercel jobs 6'", firstLines(out, 2))
+	assert.Equal(t,
+		"scrub 6: it has ended, and leaves: a copy is damaged\n  to do: see 'tiercel jobs 6'", firstLines(out, 2))
 	assert.Contains(t, out, "9    drain")
 	assert.NotContains(t, out, "adapt")
 	assert.Contains(t, c.must("jobs", "--all"), "adapt")
@@ -85,7 +96,9 @@ func TestServers_SeveralCanBeNamed(t *testing.T) {
 	assert.Equal(t, exitDone, o.status)
 	assert.Contains(t, o.stderr, "nothing listens at http://127.0.0.1:1")
 	assert.Contains(t, o.stderr, "; trying another node\n")
-	c.server.Fault = func(*http.Request) clienttest.Fault { return clienttest.Fault{Status: 421, Code: "invalid_argument"} }
+	c.server.Fault = func(*http.Request) clienttest.Fault {
+		return clienttest.Fault{Status: 421, Code: "invalid_argument"}
+	}
 	assert.Equal(t, exitFailed, c.run("status").status)
 }
 

@@ -12,19 +12,26 @@ import (
 
 // elsewhere maps the verbs of other tools to ours. ARGS stands for the given arguments.
 var elsewhere = map[string]string{
-	"upload": "put ARGS", "store": "put ARGS", "push": "put ARGS", "add": "put ARGS", "write": "put ARGS", "sync": "put ARGS",
-	"download": "get ARGS", "fetch": "get ARGS", "pull": "get ARGS", "cat": "get ARGS -", "read": "get ARGS -", "show": "get ARGS -",
+	"upload": "put ARGS", "store": "put ARGS", "push": "put ARGS", "add": "put ARGS", "write": "put ARGS",
+	"sync":     "put ARGS",
+	"download": "get ARGS", "fetch": "get ARGS", "pull": "get ARGS", "cat": "get ARGS -", "read": "get ARGS -",
+	"show":   "get ARGS -",
 	"delete": "rm ARGS", "del": "rm ARGS", "remove": "rm ARGS", "unlink": "rm ARGS", "erase": "rm ARGS",
-	"list": "ls ARGS", "dir": "ls ARGS", "find": "ls -r ARGS", "tree": "ls -r ARGS", "stat": "ls -l ARGS", "head": "ls -l ARGS",
-	"versions": "versioning ls ARGS", "history": "versioning ls ARGS", "undelete": "rollback ARGS", "revert": "rollback ARGS",
-	"move": "mv ARGS", "rename": "mv ARGS", "copy": "cp ARGS",
+	"list": "ls ARGS", "dir": "ls ARGS", "find": "ls -r ARGS", "tree": "ls -r ARGS", "stat": "ls -l ARGS",
+	"head":     "ls -l ARGS",
+	"versions": "versioning ls ARGS", "history": "versioning ls ARGS", "undelete": "rollback ARGS",
+	"revert": "rollback ARGS",
+	"move":   "mv ARGS", "rename": "mv ARGS", "copy": "cp ARGS",
 	"info": "status", "health": "status", "ping": "status", "df": "status", "du": "status", "cluster": "status",
 	"nodes": "workers", "node": "workers", "members": "workers", "peers": "workers", "servers": "workers",
 	"start": "server ARGS", "run": "server ARGS", "serve": "server ARGS", "daemon": "server ARGS",
-	"tasks": "jobs", "repair": "jobs", "heal": "jobs", "verify": "scrub", "check": "scrub", "settings": "config", "tenants": "quota",
-	"users": "token", "login": "token", "promote": "master promote ARGS", "failover": "master promote ARGS", "why": "explain ARGS", "where": "explain ARGS",
+	"tasks": "jobs", "repair": "jobs", "heal": "jobs", "verify": "scrub", "check": "scrub", "settings": "config",
+	"tenants": "quota",
+	"users":   "token", "login": "token", "promote": "master promote ARGS", "failover": "master promote ARGS",
+	"why": "explain ARGS", "where": "explain ARGS",
 	"mirror": "link", "replicate": "link",
-	"decommission": "drain ARGS", "balance": "rebalance", "snapshot": "backup ARGS", "export": "backup ARGS", "import": "restore ARGS",
+	"decommission": "drain ARGS", "balance": "rebalance", "snapshot": "backup ARGS", "export": "backup ARGS",
+	"import": "restore ARGS",
 }
 
 // unknownVerb is the root command's Args function. It reports an unknown verb with a suggestion.
@@ -34,12 +41,16 @@ func unknownVerb(c *command, args []string) error {
 	}
 	word := args[0]
 	if word == "mkdir" {
-		return errors.New("unknown command \"mkdir\": a directory exists by the files below it, and 'tiercel put' makes it")
+		return errors.New(
+			"unknown command \"mkdir\": a directory exists by the files below it, and 'tiercel put' makes it")
 	}
 	if line, known := elsewhere[strings.ToLower(word)]; known {
 		line = strings.Join(strings.Fields(strings.Replace(line, "ARGS", strings.Join(args[1:], " "), 1)), " ")
 		verb, _, _ := strings.Cut(line, " ")
-		return &usageError{err: fmt.Errorf("unknown command %q; did you mean %s?", word, verb), hint: fmt.Sprintf("Try 'tiercel %s', and see 'tiercel %s --help'.", line, verb)}
+		return &usageError{
+			err:  fmt.Errorf("unknown command %q; did you mean %s?", word, verb),
+			hint: fmt.Sprintf("Try 'tiercel %s', and see 'tiercel %s --help'.", line, verb),
+		}
 	}
 	if near := nearVerb(c, word); near != "" {
 		return fmt.Errorf("unknown command %q; did you mean %s?", word, near)

@@ -61,7 +61,9 @@ PATH must have no old versions: 'tiercel versioning suspend PATH --keep 1s' lets
 }
 
 // tenantVerb completes a verb that works on the files of a tenant.
-func (a *app) tenantVerb(cmd *command, run func(c *command, conn *tiercel.Client, r *remote, args []string) error) *command {
+func (a *app) tenantVerb(
+	cmd *command, run func(c *command, conn *tiercel.Client, r *remote, args []string) error,
+) *command {
 	var r remote
 	cmd.RunE = func(c *command, args []string) error {
 		conn, err := a.connect(c, &r)
@@ -79,7 +81,8 @@ func (a *app) tenantVerb(cmd *command, run func(c *command, conn *tiercel.Client
 func (a *app) setVersioningCommand(state string, cmd *command) *command {
 	var keep string
 	if cmd.Args = wantArgs(1, 1, "one PATH"); state != api.VersioningOff {
-		cmd.Flags().StringVar(&keep, "keep", "", "remove a replaced version after this `TIME`: 12h, 30d, or forever (default: as before; at first forever)")
+		cmd.Flags().StringVar(&keep, "keep", "",
+			"remove a replaced version after this `TIME`: 12h, 30d, or forever (default: as before; at first forever)")
 	}
 	return a.tenantVerb(cmd, func(c *command, conn *tiercel.Client, r *remote, args []string) error {
 		change := api.VersioningChange{Prefix: strings.TrimSuffix(args[0], "/") + "/", State: state}
@@ -105,7 +108,8 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 		return a.printJSON(list)
 	}
 	if len(list.Rules) == 0 {
-		_, err := fmt.Fprintf(a.stdout, "No directory of the tenant %s keeps old versions; see 'tiercel versioning enable --help'.\n", list.Tenant)
+		_, err := fmt.Fprintf(a.stdout,
+			"No directory of the tenant %s keeps old versions; see 'tiercel versioning enable --help'.\n", list.Tenant)
 		return err
 	}
 	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
@@ -118,7 +122,8 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 		} else if span%day == 0 {
 			keep = fmt.Sprintf("%dd", span/day)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, keep, exactTime(rule.CompleteSince))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, keep,
+			exactTime(rule.CompleteSince))
 	}
 	return t.Flush()
 }
@@ -155,7 +160,8 @@ time as it is. With --output json there is one object on each line.`,
 			}
 		}
 		if first {
-			return model.Errorf(model.CodeNotFound, "list "+args[0], "there is no version of this name, and none below it")
+			return model.Errorf(model.CodeNotFound, "list "+args[0],
+				"there is no version of this name, and none below it")
 		}
 		return out.Flush()
 	})
@@ -193,7 +199,9 @@ The directory can no longer be read as of a moment at which the deleted version 
 	}, func(c *command, conn *tiercel.Client, r *remote, args []string) error {
 		version, err := strconv.ParseUint(args[1], 10, 63)
 		if err != nil || model.CheckStoredPath(args[0]) != nil {
-			return &usageError{err: errors.New("give the path of a file and a number, as 'tiercel versioning ls' shows them")}
+			return &usageError{
+				err: errors.New("give the path of a file and a number, as 'tiercel versioning ls' shows them"),
+			}
 		}
 		if err := conn.DeleteVersion(c.Context(), args[0], version); err != nil {
 			return err

@@ -23,11 +23,16 @@ func TestRefusals_NameVerbsAndFlags(t *testing.T) {
 	assert.Contains(t, c.run("drain", "n-x").stderr, "there is no worker n-x; 'tiercel workers' lists them")
 	refusal("GET /cluster/jobs/7", 404, "not_found", "there is no job 7; /cluster/jobs lists them")
 	assert.Contains(t, c.run("jobs", "7").stderr, "there is no job 7; 'tiercel jobs' lists them")
-	refusal("GET /files", 404, "not_found", `there is no tenant "acme" for this token; leave X-Tenant-ID out, or use a token of that tenant`)
-	assert.Contains(t, c.run("ls", "/", "--tenant", "acme").stderr, "leave --tenant (or TIERCEL_TENANT) out, or use a token of that tenant")
+	refusal("GET /files", 404, "not_found",
+		`there is no tenant "acme" for this token; leave X-Tenant-ID out, or use a token of that tenant`)
+	assert.Contains(t, c.run("ls", "/", "--tenant", "acme").stderr,
+		"leave --tenant (or TIERCEL_TENANT) out, or use a token of that tenant")
 
 	const noWorker = "tiercel: --from \"n-x\" is not a worker of this cluster; 'tiercel workers' lists them\n"
-	for _, message := range []string{`there is no worker "n-x"; /cluster/workers lists them`, `the worker "n-x" does not exist; /cluster/workers lists them`} {
+	for _, message := range []string{
+		`there is no worker "n-x"; /cluster/workers lists them`,
+		`the worker "n-x" does not exist; /cluster/workers lists them`,
+	} {
 		refusal("GET /cluster/placement/explain", 404, "not_found", message)
 		o := c.run("explain", "/a", "--from", "n-x")
 		assert.Equal(t, exitUsage, o.status)
@@ -39,7 +44,9 @@ func TestRefusals_NameVerbsAndFlags(t *testing.T) {
 
 func TestExplain_ToATokenOfOneTenantSaysWhatItIsNotTold(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/placement/explain", said(`{"path":"/a","tier":1,"tier_reason":"asked for","copies":2,"min_copies":1,"workers":[],"choice":["n-1","n-2"],"open_volumes":[],"current":null}`))
+	c.server.Say("GET /cluster/placement/explain",
+		said(`{"path":"/a","tier":1,"tier_reason":"asked for","copies":2,"min_copies":1,"workers":[],"choice":["n-1",`+
+			`"n-2"],"open_volumes":[],"current":null}`))
 	assert.Equal(t, `tier 1: asked for
 copies 2 wanted, 1 at least
 
@@ -52,17 +59,25 @@ there is no file at /a`, lines(c.must("explain", "/a")))
 
 func TestExplain_SaysWhatASuspectIs(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/placement/explain", said(`{"path":"/a","tier":1,"workers":[{"worker_id":"n-1","refusal":"suspect","detail":"it did not open a volume in time"}],"current":null}`))
-	assert.Contains(t, lines(c.must("explain", "/a")), "no: suspect, it did not open a volume in time; it gets nothing new for some seconds, until it has reported again")
+	c.server.Say("GET /cluster/placement/explain",
+		said(`{"path":"/a","tier":1,"workers":[{"worker_id":"n-1","refusal":"suspect","detail":"it did not open a `+
+			`volume in time"}],"current":null}`))
+	assert.Contains(t, lines(c.must("explain", "/a")),
+		"no: suspect, it did not open a volume in time; it gets nothing new for some seconds, "+
+			"until it has reported again")
 }
 
 func TestReleaseBrake_WhereNoneHoldsSaysSo(t *testing.T) {
 	c := newCLI(t)
-	for status, released := range map[string]bool{`{"storm_brake":{"engaged":false}}`: false, `{"storm_brake":{"engaged":true}}`: true, `{"storm_brake":{"engaged":null}}`: true, `{}`: true} {
+	for status, released := range map[string]bool{
+		`{"storm_brake":{"engaged":false}}`: false, `{"storm_brake":{"engaged":true}}`: true,
+		`{"storm_brake":{"engaged":null}}`: true, `{}`: true,
+	} {
 		c.server.Say("GET /cluster/status", said(status))
 		c.server.Say("POST /cluster/storm-brake/release", said(`{}`))
 		before := c.server.Count("POST ")
-		assert.Equal(t, !released, strings.HasPrefix(c.must("workers", "release-brake"), "the storm brake is not engaged"), status)
+		assert.Equal(t, !released,
+			strings.HasPrefix(c.must("workers", "release-brake"), "the storm brake is not engaged"), status)
 		assert.Equal(t, released, c.server.Count("POST ") > before, status)
 		var said struct{ Released bool }
 		require.NoError(t, json.Unmarshal([]byte(c.must("workers", "release-brake", "-o", "json")), &said))

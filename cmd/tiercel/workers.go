@@ -46,10 +46,13 @@ Its copies are rebuilt elsewhere, and it may rejoin at any time. (In JSON it is 
 and decommissioned once all its copies are replaced.) While there is no master each node is
 asked whether it answers. Workers that were removed are left out without --all; --output
 json has them, too, with the state left.`,
-		Example: "  tiercel workers\n  tiercel workers show n-0123456789abcdef\n  tiercel workers --output json | jq '.workers[].state'",
-		Args:    wantArgs(0, 0, ""),
+		Example: "  tiercel workers\n  tiercel workers show n-0123456789abcdef\n" +
+			"  tiercel workers --output json | jq '.workers[].state'",
+		Args: wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
-			list, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.WorkerList, error) { return conn.Workers(ctx) })
+			list, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.WorkerList, error) {
+				return conn.Workers(ctx)
+			})
 			if err != nil || r.output == "json" {
 				return a.orJSON(raw, err)
 			}
@@ -73,7 +76,8 @@ json has them, too, with the state left.`,
 				return err
 			}
 			if left := len(list.Workers) - len(shown); left > 0 {
-				fmt.Fprintf(a.stdout, "%s that left the cluster for good: --all shows them, too\n", counted(left, "worker"))
+				fmt.Fprintf(a.stdout,
+					"%s that left the cluster for good: --all shows them, too\n", counted(left, "worker"))
 			}
 			return nil
 		},
@@ -112,7 +116,8 @@ func printWorkers(out io.Writer, workers []worker) error {
 			load = fmt.Sprintf("%.0f %%", 100**w.IOLoad)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n",
-			w.WorkerID, state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes, load, w.lag(), w.Host, w.Address)
+			w.WorkerID, state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes, load, w.lag(),
+			w.Host, w.Address)
 	}
 	return t.Flush()
 }
@@ -167,7 +172,8 @@ func troubleOfWorkers(workers []worker, unchecked bool) trouble {
 		if len(down) > 1 {
 			are = "are"
 		}
-		t.what = fmt.Sprintf("%d of %s %s down: %s", len(down), counted(len(workers), "worker"), are, strings.Join(down, "; "))
+		t.what = fmt.Sprintf("%d of %s %s down: %s", len(down), counted(len(workers), "worker"), are,
+			strings.Join(down, "; "))
 		t.remedy = "start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back"
 	}
 	if unchecked {
@@ -218,7 +224,9 @@ func (a *app) showWorkerCommand() *command {
 		Example: "  tiercel workers show n-0123456789abcdef",
 		Args:    wantArgs(1, 1, "one WORKER"),
 		RunE: func(c *command, args []string) error {
-			one, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Worker, error) { return conn.Worker(ctx, args[0]) })
+			one, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Worker, error) {
+				return conn.Worker(ctx, args[0])
+			})
 			if err != nil || r.output == "json" {
 				return a.orJSON(raw, err)
 			}
@@ -289,7 +297,10 @@ warnings.`,
 				brought = append([]string{"forced although " + lost}, brought...)
 			}
 			if r.output == "json" {
-				return a.printJSON(map[string]any{"worker_id": args[0], "removed": true, "already": already, "warnings": append([]string{}, brought...)})
+				return a.printJSON(map[string]any{
+					"worker_id": args[0], "removed": true, "already": already,
+					"warnings": append([]string{}, brought...),
+				})
 			}
 			said := " is out of the cluster for good"
 			if already {
@@ -326,7 +337,9 @@ func warningsNow(ctx context.Context, conn *tiercel.Client) []string {
 
 // fetch asks a server for one document, and returns it as a value and as the server sent it.
 // For --output json the latter is enough, so no error is returned if only the value is missing.
-func fetch[T any](a *app, c *command, r *remote, ask func(context.Context, *tiercel.Client) (T, error)) (answer T, raw json.RawMessage, err error) {
+func fetch[T any](
+	a *app, c *command, r *remote, ask func(context.Context, *tiercel.Client) (T, error),
+) (answer T, raw json.RawMessage, err error) {
 	conn, err := a.connect(c, r)
 	if err != nil {
 		return answer, nil, err

@@ -22,25 +22,33 @@ func TestWorkers_ThoseThatLeftAreShownWhenAskedFor(t *testing.T) {
 
 func TestWorkersRemove_SaysWhatTheClusterCannotGiveWithoutIt(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("GET /cluster/workers/n-1", said(`{"worker_id":"n-1","state":"healthy"}`), said(`{"worker_id":"n-1","state":"left"}`))
+	c.server.Say("GET /cluster/workers/n-1", said(`{"worker_id":"n-1","state":"healthy"}`),
+		said(`{"worker_id":"n-1","state":"left"}`))
 	c.server.Say("GET /cluster/status", said(`{"warnings":["old"]}`), said(`{"warnings":["old","two stay"]}`))
 	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 204})
 	assert.Equal(t, "n-1 is out of the cluster for good\nwarning: two stay\n", c.must("workers", "remove", "n-1"))
-	assert.JSONEq(t, `{"worker_id":"n-1","removed":true,"already":true,"warnings":[]}`, c.must("workers", "remove", "n-1", "--output", "json"))
+	assert.JSONEq(t, `{"worker_id":"n-1","removed":true,"already":true,"warnings":[]}`,
+		c.must("workers", "remove", "n-1", "--output", "json"))
 }
 
 func TestWorkersRemove_ByForceSaysWhatIsLost(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 409, Body: "conflict"}, clienttest.Answer{Status: 204}, clienttest.Answer{Status: 204})
-	assert.Equal(t, "n-1 is out of the cluster for good\nwarning: forced although remove n-1: refused by the test (conflict)\n", c.must("workers", "remove", "n-1", "--force"))
-	assert.Equal(t, "n-1 is out of the cluster for good\n", c.must("workers", "remove", "n-1", "--force"), "nothing was in the way")
+	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 409, Body: "conflict"},
+		clienttest.Answer{Status: 204}, clienttest.Answer{Status: 204})
+	assert.Equal(t,
+		"n-1 is out of the cluster for good\nwarning: forced although remove n-1: refused by the test (conflict)\n",
+		c.must("workers", "remove", "n-1", "--force"))
+	assert.Equal(t,
+		"n-1 is out of the cluster for good\n", c.must("workers", "remove", "n-1", "--force"), "nothing was in the way")
 	var deletes []string
 	for _, a := range c.server.Asked {
 		if strings.HasPrefix(a.Line, "DELETE") {
 			deletes = append(deletes, a.Line)
 		}
 	}
-	assert.Equal(t, []string{"DELETE /cluster/workers/n-1", "DELETE /cluster/workers/n-1?force=true", "DELETE /cluster/workers/n-1"}, deletes)
+	assert.Equal(t, []string{
+		"DELETE /cluster/workers/n-1", "DELETE /cluster/workers/n-1?force=true", "DELETE /cluster/workers/n-1",
+	}, deletes)
 }
 
 func TestMaster_SaysThatAnOperatorPromotedIt(t *testing.T) {
@@ -51,8 +59,10 @@ func TestMaster_SaysThatAnOperatorPromotedIt(t *testing.T) {
 
 func TestPromote_EndsWhenTheWorkerLeads(t *testing.T) {
 	c := newCLI(t)
-	c.server.Say("POST /cluster/master/promote", said(`{"worker_id":"n-2","epoch":"1.3","already":false}`), said(`{"worker_id":"n-2","epoch":"1.3","already":true}`))
-	c.server.Say("GET /cluster/master", said(`{"worker_id":"n-1","epoch":"1.2"}`), said(`{"worker_id":"n-2","epoch":"1.3","since":"then"}`))
+	c.server.Say("POST /cluster/master/promote", said(`{"worker_id":"n-2","epoch":"1.3","already":false}`),
+		said(`{"worker_id":"n-2","epoch":"1.3","already":true}`))
+	c.server.Say("GET /cluster/master", said(`{"worker_id":"n-1","epoch":"1.2"}`),
+		said(`{"worker_id":"n-2","epoch":"1.3","since":"then"}`))
 	assert.Equal(t, "n-2 leads, epoch 1.3 since then\n", c.must("master", "promote", "n-2"))
 	assert.Equal(t, "n-2 is already the master\n", c.must("master", "promote", "n-2"))
 }

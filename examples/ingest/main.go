@@ -42,7 +42,8 @@ func main() {
 		log.Fatal(err)
 	}
 	elapsed := time.Since(begin)
-	fmt.Printf("%d vectors in %v, %.0f/s\n", *vectors, elapsed.Round(time.Millisecond), float64(*vectors)/elapsed.Seconds())
+	fmt.Printf("%d vectors in %v, %.0f/s\n", *vectors, elapsed.Round(time.Millisecond),
+		float64(*vectors)/elapsed.Seconds())
 }
 
 // inBatches stores the vectors with few requests.

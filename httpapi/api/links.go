@@ -2,18 +2,21 @@ package api
 
 // LinkRequest adds a link from this cluster to another one.
 type LinkRequest struct {
-	Name      string   `json:"name"`                                       // the same in both clusters
-	Endpoints []string `json:"endpoints"`                                  // URLs of nodes of the other cluster
-	TokenName string   `json:"token_name,omitempty"`                       // an entry of the nodes' --link-secrets; absent: no token
-	Tenant    string   `json:"tenant,omitempty"`                           // absent: default
-	Prefixes  []string `json:"prefixes,omitempty"`                         // directories; absent: all files of the tenant
-	Mode      string   `json:"mode,omitempty"`                             // one_way (the default) or two_way
-	Limit     int64    `json:"bandwidth_limit_bytes_per_second,omitempty"` // 0: no limit
+	Name      string   `json:"name"`      // the same in both clusters
+	Endpoints []string `json:"endpoints"` // URLs of nodes of the other cluster
+	// an entry of the nodes' --link-secrets; absent: no token
+	TokenName string `json:"token_name,omitempty"`
+	Tenant    string `json:"tenant,omitempty"` // absent: default
+	// directories; absent: all files of the tenant
+	Prefixes []string `json:"prefixes,omitempty"`
+	Mode     string   `json:"mode,omitempty"`                             // one_way (the default) or two_way
+	Limit    int64    `json:"bandwidth_limit_bytes_per_second,omitempty"` // 0: no limit
 }
 
 // LinkChange changes a link. Absent fields keep their values.
 type LinkChange struct {
-	Endpoints []string `json:"endpoints,omitempty"`                        // only in the cluster in which the link was added
+	// only in the cluster in which the link was added
+	Endpoints []string `json:"endpoints,omitempty"`
 	TokenName *string  `json:"token_name,omitempty"`                       // only in that cluster, too; empty: no token
 	Limit     *int64   `json:"bandwidth_limit_bytes_per_second,omitempty"` // 0: no limit
 }
@@ -25,11 +28,12 @@ type LinkList struct {
 
 // Link is a link as one of its two clusters sees it.
 type Link struct {
-	Name  string `json:"name"`  // the same in both clusters
-	State string `json:"state"` // the first that applies: paused, disconnected, switching, held, copying, syncing, comparing, in_sync
-	Role  string `json:"role"`  // of this cluster: source, target, or peer in a two-way link
-	Peer  string `json:"peer"`  // id of the other cluster
-	Mode  string `json:"mode"`  // one_way or two_way
+	Name string `json:"name"` // the same in both clusters
+	// the first that applies: paused, disconnected, switching, held, copying, syncing, comparing, in_sync
+	State string `json:"state"`
+	Role  string `json:"role"` // of this cluster: source, target, or peer in a two-way link
+	Peer  string `json:"peer"` // id of the other cluster
+	Mode  string `json:"mode"` // one_way or two_way
 
 	Tenant    string   `json:"tenant"`     // whose files are linked
 	Prefixes  []string `json:"prefixes"`   // the linked directories

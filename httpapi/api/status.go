@@ -6,15 +6,16 @@ type ClusterStatus struct {
 	Epoch     string `json:"epoch,omitempty"` // generation.term
 	// ClusterVersion is the version of rules and messages that all nodes work as.
 	ClusterVersion int                `json:"cluster_version,omitempty"`
-	State          string             `json:"state"`             // healthy, degraded, read_only, no_master
-	Master         *StatusMaster      `json:"master"`            // null: there is none, or it is not known
-	Workers        *StatusWorkers     `json:"workers"`           // null: not known
-	Capacity       *StatusCapacity    `json:"capacity"`          // null: not known
-	Files          *StatusFiles       `json:"files"`             // null: not known
-	Replication    *StatusReplication `json:"replication"`       // null: not known
-	StormBrake     *StormBrake        `json:"storm_brake"`       // null: not known
-	Archive        *StatusArchive     `json:"archive,omitempty"` // absent: there is none, or the master did not answer soon
-	License        *License           `json:"license"`           // null: not known; without its features
+	State          string             `json:"state"`       // healthy, degraded, read_only, no_master
+	Master         *StatusMaster      `json:"master"`      // null: there is none, or it is not known
+	Workers        *StatusWorkers     `json:"workers"`     // null: not known
+	Capacity       *StatusCapacity    `json:"capacity"`    // null: not known
+	Files          *StatusFiles       `json:"files"`       // null: not known
+	Replication    *StatusReplication `json:"replication"` // null: not known
+	StormBrake     *StormBrake        `json:"storm_brake"` // null: not known
+	// absent: there is none, or the master did not answer soon
+	Archive *StatusArchive `json:"archive,omitempty"`
+	License *License       `json:"license"` // null: not known; without its features
 	// Unchecked is true if no quorum confirmed the answer, so it may be stale.
 	Unchecked bool      `json:"unchecked,omitempty"`
 	Warnings  []Warning `json:"warnings"` // the most severe first

@@ -29,12 +29,14 @@ type VersioningChange struct {
 	KeepSeconds *uint64 `json:"keep_seconds,omitempty"` // nil: as it applies to the directory now
 }
 
-// FileVersion is a current or old version of a file, or a delete marker. Its Version names it for as long as it is kept.
+// FileVersion is a current or old version of a file, or a delete marker. Its Version names it for as long as it is
+// kept.
 type FileVersion struct {
 	File
-	Current      bool       `json:"current"`                 // a plain read of the path returns it
-	DeleteMarker bool       `json:"delete_marker"`           // stands for a deletion and has no content
-	StoredAt     *Timestamp `json:"stored_at"`               // when it got its path, in microseconds; null: before versioning began
+	Current      bool `json:"current"`       // a plain read of the path returns it
+	DeleteMarker bool `json:"delete_marker"` // stands for a deletion and has no content
+	// when it got its path, in microseconds; null: before versioning began
+	StoredAt     *Timestamp `json:"stored_at"`
 	RestoredFrom uint64     `json:"restored_from,omitempty"` // the version that a rollback restored
 }
 

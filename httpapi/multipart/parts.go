@@ -88,7 +88,8 @@ func (p Parts) Remove(ctx context.Context) error {
 			continue
 		}
 		deletes.Go(func() error {
-			_, err := p.Store.Delete(ctx, p.Tenant, part.Path, &messages.Conditions{Versions: []uint64{part.Row.Version}})
+			_, err := p.Store.Delete(ctx, p.Tenant, part.Path,
+				&messages.Conditions{Versions: []uint64{part.Row.Version}})
 			if code := model.CodeOf(err); code != model.CodeNotFound && code != model.CodePreconditionFailed {
 				return err
 			}

@@ -227,7 +227,8 @@ func (f *files) GetBucketPolicy(ctx context.Context, bucket string) ([]byte, err
 	r := requestOf(ctx)
 	if c.who == anonymous {
 		if r.http.Request.Header.ContentLength() == -1 && r.header("X-Amz-Decoded-Content-Length") == "" {
-			return nil, s3err.GetAPIError(s3err.ErrMissingContentLength) // the library checks this for signed requests only
+			// the library checks this for signed requests only
+			return nil, s3err.GetAPIError(s3err.ErrMissingContentLength)
 		}
 		return []byte(openPolicy), nil
 	}

@@ -38,7 +38,9 @@ func assemble(
 		sums.Write(sum)
 		file.Crc32C = model.JoinChecksums(file.Crc32C, row.Crc32C, row.SizeBytes)
 		file.SizeBytes += row.SizeBytes
-		parts[i] = &messages.ComposePart{Name: multipart.PartName(*in.MultipartUpload.Parts[i].PartNumber), Version: row.Version}
+		parts[i] = &messages.ComposePart{
+			Name: multipart.PartName(*in.MultipartUpload.Parts[i].PartNumber), Version: row.Version,
+		}
 	}
 	if in.MpuObjectSize != nil && *in.MpuObjectSize != int64(file.SizeBytes) {
 		return nil, nil, s3err.GetIncorrectMpObjectSizeErr(int64(file.SizeBytes), *in.MpuObjectSize)

@@ -18,7 +18,8 @@ import (
 
 // Names in the metadata of a file. No header of a client can have them, and the HTTP API does not show them.
 const (
-	metaETag     = model.MetaHidden + "etag"     // MD5 of the content, or of the MD5s of its parts, "-" and their number
+	// MD5 of the content, or of the MD5s of its parts, "-" and their number
+	metaETag     = model.MetaHidden + "etag"
 	metaChecksum = model.MetaHidden + "checksum" // algorithm, ":", base64
 	metaRedirect = model.MetaHidden + "redirect" // website redirect; stored but not served
 	metaTags     = model.MetaHidden + "tags"     // as a query

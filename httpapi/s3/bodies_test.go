@@ -28,13 +28,16 @@ func (nobody) Key(string, time.Time) (string, *model.Principal, error) {
 func TestOnlyTheContentOfObjectsMayBeLarge(t *testing.T) {
 	handler, err := New(Config{Keys: nobody{}, Log: slog.New(slog.DiscardHandler), Domain: "s3.example"})
 	require.NoError(t, err)
-	server := &fasthttp.Server{Handler: handler, StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true}
+	server := &fasthttp.Server{
+		Handler: handler, StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true,
+	}
 	ln := fasthttputil.NewInmemoryListener()
 	go func() { _ = server.Serve(ln) }() // ends with ln
 	t.Cleanup(func() { _ = ln.Close() })
 	const form = "Content-Type: multipart/form-data; boundary=x\r\n"
 	now := time.Now().UTC()
-	unsigned := fmt.Sprintf("X-Amz-Date: %s\r\nAuthorization: AWS4-HMAC-SHA256 Credential=unknown/%s/us-east-1/s3/aws4_request,SignedHeaders=host,Signature=0\r\n",
+	unsigned := fmt.Sprintf("X-Amz-Date: %s\r\nAuthorization: "+
+		"AWS4-HMAC-SHA256 Credential=unknown/%s/us-east-1/s3/aws4_request,SignedHeaders=host,Signature=0\r\n",
 		now.Format("20060102T150405Z"), now.Format("20060102"))
 	for _, c := range []struct {
 		line, host, headers, refusal string
@@ -57,7 +60,8 @@ func TestOnlyTheContentOfObjectsMayBeLarge(t *testing.T) {
 			defer conn.Close()
 			const size = 64 << 20
 			go func() {
-				_, err := fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %d\r\n\r\n--x\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\n", c.line, c.host, c.headers, size)
+				_, err := fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %d\r\n\r\n--x\r\n"+
+					"Content-Disposition: form-data; name=\"a\"\r\n\r\n", c.line, c.host, c.headers, size)
 				for sent, piece := 0, make([]byte, 1<<16); err == nil && sent < size/2; sent += len(piece) {
 					_, err = conn.Write(piece)
 				}

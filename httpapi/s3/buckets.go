@@ -40,7 +40,9 @@ func (f *files) bucket(ctx context.Context, bucket string) (*caller, error) {
 }
 
 // ListBuckets lists the buckets that were made, and the directories of the tenant with valid bucket names.
-func (f *files) ListBuckets(ctx context.Context, in s3response.ListBucketsInput) (out s3response.ListAllMyBucketsResult, err error) {
+func (f *files) ListBuckets(
+	ctx context.Context, in s3response.ListBucketsInput,
+) (out s3response.ListAllMyBucketsResult, err error) {
 	c, err := f.caller(ctx, model.RoleReadOnly)
 	if err != nil {
 		return out, f.failure(err)
@@ -77,7 +79,9 @@ func (f *files) ListBuckets(ctx context.Context, in s3response.ListBucketsInput)
 		out.ContinuationToken = names[most-1]
 	}
 	for _, name := range names {
-		out.Buckets.Bucket = append(out.Buckets.Bucket, s3response.ListAllMyBucketsEntry{Name: name, CreationDate: created[name], BucketRegion: Region})
+		out.Buckets.Bucket = append(out.Buckets.Bucket, s3response.ListAllMyBucketsEntry{
+			Name: name, CreationDate: created[name], BucketRegion: Region,
+		})
 	}
 	out.Owner, out.Prefix = s3response.CanonicalUser{ID: c.tenant, DisplayName: c.tenant}, in.Prefix
 	return out, nil
@@ -106,7 +110,10 @@ func (f *files) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, _ []
 			return err
 		}
 	}
-	_, err = c.put(ctx, &model.PutRequest{Tenant: c.tenant, Path: bucketsDir + *in.Bucket, MustNotExist: true, Meta: tagged(nil, tags), Body: strings.NewReader("")})
+	_, err = c.put(ctx, &model.PutRequest{
+		Tenant: c.tenant, Path: bucketsDir + *in.Bucket, MustNotExist: true, Meta: tagged(nil, tags),
+		Body: strings.NewReader(""),
+	})
 	if model.CodeOf(err) == model.CodePreconditionFailed {
 		return s3err.GetBucketErr(s3err.ErrBucketAlreadyOwnedByYou, *in.Bucket)
 	}

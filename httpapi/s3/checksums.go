@@ -19,7 +19,8 @@ const defaultKind = utils.HashTypeCRC64NVME
 
 // kinds of checksums that clients send. Requests and answers have a field for each, such as ChecksumCRC32.
 var kinds = []utils.HashType{
-	utils.HashTypeCRC32, utils.HashTypeCRC32C, utils.HashTypeCRC64NVME, utils.HashTypeSha1, utils.HashTypeSha256, utils.HashTypeSha512,
+	utils.HashTypeCRC32, utils.HashTypeCRC32C, utils.HashTypeCRC64NVME, utils.HashTypeSha1, utils.HashTypeSha256,
+	utils.HashTypeSha512,
 	utils.HashTypeMd5, utils.HashTypeXXHASH64, utils.HashTypeXXHASH3, utils.HashTypeXXHASH128,
 }
 

@@ -16,7 +16,9 @@ import (
 )
 
 // CopyObject stores the content of one object as another. A copy onto itself with REPLACE changes only the attributes.
-func (f *files) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (out s3response.CopyObjectOutput, err error) {
+func (f *files) CopyObject(
+	ctx context.Context, in s3response.CopyObjectInput,
+) (out s3response.CopyObjectOutput, err error) {
 	row, err := f.copyObject(ctx, &in, &out)
 	if err != nil {
 		return out, f.failure(err)
@@ -27,7 +29,9 @@ func (f *files) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (
 	return out, nil
 }
 
-func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, out *s3response.CopyObjectOutput) (*messages.FileRow, error) {
+func (f *files) copyObject(
+	ctx context.Context, in *s3response.CopyObjectInput, out *s3response.CopyObjectOutput,
+) (*messages.FileRow, error) {
 	c, err := f.caller(ctx, model.RoleReadWrite)
 	if err != nil {
 		return nil, err
@@ -36,7 +40,8 @@ func (f *files) copyObject(ctx context.Context, in *s3response.CopyObjectInput, 
 		return nil, err
 	}
 	source, row, err := c.source(ctx, *in.CopySource, in.ExpectedSourceBucketOwner, backend.PreConditions{
-		IfMatch: in.CopySourceIfMatch, IfNoneMatch: in.CopySourceIfNoneMatch, IfModSince: in.CopySourceIfModifiedSince, IfUnmodeSince: in.CopySourceIfUnmodifiedSince,
+		IfMatch: in.CopySourceIfMatch, IfNoneMatch: in.CopySourceIfNoneMatch, IfModSince: in.CopySourceIfModifiedSince,
+		IfUnmodeSince: in.CopySourceIfUnmodifiedSince,
 	})
 	if err != nil {
 		return nil, err
@@ -104,7 +109,10 @@ func copyAttributes(
 	replaces := in.MetadataDirective == types.MetadataDirectiveReplace
 	if replaces {
 		in.Metadata = with(requestOf(ctx).meta, in.Metadata)
-		a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, nil}
+		a := attributes{
+			in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires,
+			in.WebsiteRedirectLocation, nil,
+		}
 		kind, meta = *in.ContentType, with(a.meta(), sameContent(row))
 	}
 	meta = with(meta, nil)
@@ -123,7 +131,9 @@ func copyAttributes(
 }
 
 // source finds the object that a request wants a copy of.
-func (c *caller) source(ctx context.Context, header string, owner *string, conditions backend.PreConditions) (path string, row *messages.FileRow, err error) {
+func (c *caller) source(
+	ctx context.Context, header string, owner *string, conditions backend.PreConditions,
+) (path string, row *messages.FileRow, err error) {
 	bucket, key, version, err := backend.ParseCopySource(header)
 	if err != nil {
 		return "", nil, err
@@ -144,11 +154,15 @@ func (c *caller) source(ctx context.Context, header string, owner *string, condi
 }
 
 // change replaces the attributes of a file.
-func (c *caller) change(ctx context.Context, path string, row *messages.FileRow, kind string, meta map[string]string) (*messages.FileRow, error) {
+func (c *caller) change(
+	ctx context.Context, path string, row *messages.FileRow, kind string, meta map[string]string,
+) (*messages.FileRow, error) {
 	dir, name := path[:strings.LastIndexByte(path, '/')], path[strings.LastIndexByte(path, '/')+1:]
-	return c.compose(ctx, &messages.ComposeFile{Directory: dir, Parts: []*messages.ComposePart{{Name: name, Version: row.Version}}, File: &messages.FileAttributes{
-		Tenant: c.tenant, Path: path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: kind, Meta: meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
-	}})
+	return c.compose(ctx, &messages.ComposeFile{Directory: dir,
+		Parts: []*messages.ComposePart{{Name: name, Version: row.Version}}, File: &messages.FileAttributes{
+			Tenant: c.tenant, Path: path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: kind, Meta: meta,
+			SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
+		}})
 }
 
 // restore makes an old version the current one, as a new version. Its content is not copied.
@@ -160,7 +174,8 @@ func (c *caller) restore(ctx context.Context, path string, row *messages.FileRow
 		return nil, err
 	}
 	return &messages.FileRow{
-		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs, Crc32C: row.Crc32C, Meta: row.Meta,
+		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs, Crc32C: row.Crc32C,
+		Meta: row.Meta,
 	}, nil
 }
 
@@ -176,8 +191,8 @@ func (c *caller) compose(ctx context.Context, m *messages.ComposeFile) (*message
 	}
 	f := m.File
 	return &messages.FileRow{
-		Version: result.Version, SizeBytes: f.SizeBytes, Crc32C: f.Crc32C, Tier: f.Tier, TierAsked: f.TierAsked, ModifiedUnixMs: result.ModifiedUnixMs,
-		ContentType: f.ContentType, Meta: f.Meta, Versioned: result.Versioned,
+		Version: result.Version, SizeBytes: f.SizeBytes, Crc32C: f.Crc32C, Tier: f.Tier, TierAsked: f.TierAsked,
+		ModifiedUnixMs: result.ModifiedUnixMs, ContentType: f.ContentType, Meta: f.Meta, Versioned: result.Versioned,
 	}, nil
 }
 
@@ -197,7 +212,8 @@ func (f *files) PutObjectTagging(ctx context.Context, bucket, object, version st
 		return f.failure(err)
 	}
 	change := &messages.ChangeVersion{
-		Tenant: c.tenant, Path: path, Action: messages.ChangeVersion_SET_META, MetaName: metaTags, MetaValue: tagged(nil, tags)[metaTags],
+		Tenant: c.tenant, Path: path, Action: messages.ChangeVersion_SET_META, MetaName: metaTags,
+		MetaValue: tagged(nil, tags)[metaTags],
 	}
 	if version != "" {
 		change.VersionId = row.VersionID()

@@ -23,7 +23,8 @@ func (f *files) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3
 		return nil, f.failure(err)
 	}
 	gone, err := c.remove(ctx, *in.Bucket, types.ObjectIdentifier{
-		Key: in.Key, VersionId: in.VersionId, ETag: in.IfMatch, Size: in.IfMatchSize, LastModifiedTime: in.IfMatchLastModifiedTime,
+		Key: in.Key, VersionId: in.VersionId, ETag: in.IfMatch, Size: in.IfMatchSize,
+		LastModifiedTime: in.IfMatchLastModifiedTime,
 	})
 	if gone.VersionId == nil {
 		gone.VersionId = gone.DeleteMarkerVersionId
@@ -53,7 +54,9 @@ func (c *caller) remove(ctx context.Context, bucket string, o types.ObjectIdenti
 	return gone, err
 }
 
-func (c *caller) removeAt(ctx context.Context, path, version string, o types.ObjectIdentifier) (*messages.CommandResult, error) {
+func (c *caller) removeAt(
+	ctx context.Context, path, version string, o types.ObjectIdentifier,
+) (*messages.CommandResult, error) {
 	id, err := parseVersion(version)
 	if err != nil {
 		return nil, err
@@ -72,7 +75,9 @@ func (c *caller) removeAt(ctx context.Context, path, version string, o types.Obj
 	if version == "" {
 		return c.Store.Delete(ctx, c.tenant, path, cond)
 	}
-	return c.Store.ChangeVersion(ctx, &messages.ChangeVersion{Tenant: c.tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE})
+	return c.Store.ChangeVersion(ctx, &messages.ChangeVersion{
+		Tenant: c.tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE,
+	})
 }
 
 // matches reports whether a version meets the conditions of a delete.
@@ -115,7 +120,9 @@ func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (o
 			continue
 		}
 		base := refused.BaseError()
-		out.Error = append(out.Error, types.Error{Key: object.Key, VersionId: object.VersionId, Code: &base.Code, Message: &base.Description})
+		out.Error = append(out.Error, types.Error{
+			Key: object.Key, VersionId: object.VersionId, Code: &base.Code, Message: &base.Description,
+		})
 	}
 	var options struct{ Quiet bool } // the library does not pass it on
 	if xml.Unmarshal(requestOf(ctx).http.Request.Body(), &options) == nil && options.Quiet {

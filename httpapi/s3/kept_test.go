@@ -34,7 +34,9 @@ func (*keeping) Stat(context.Context, string, string, bool) (*messages.StatReply
 }
 
 func (*keeping) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	return &messages.ListReply{Files: []*messages.ListedFile{{Path: req.Prefix, Row: &messages.FileRow{Version: 1}}}}, nil
+	return &messages.ListReply{
+		Files: []*messages.ListedFile{{Path: req.Prefix, Row: &messages.FileRow{Version: 1}}},
+	}, nil
 }
 
 func (k *keeping) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
@@ -53,20 +55,30 @@ func (k *oneKey) Key(string, time.Time) (string, *model.Principal, error) {
 // The library hands out strings that lie in the buffers of a request.
 func TestWhatAWriteAndARefusalSayStaysAfterTheRequest(t *testing.T) {
 	store, key, refused := &keeping{}, &oneKey{model.RoleReadWrite}, []string(nil)
-	handler, err := New(Config{Store: store, Keys: key, Log: slog.New(slog.DiscardHandler), Refused: func(_, _, path, _, _ string) { refused = append(refused, path) }})
+	handler, err := New(Config{
+		Store: store, Keys: key, Log: slog.New(slog.DiscardHandler),
+		Refused: func(_, _, path, _, _ string) { refused = append(refused, path) },
+	})
 	require.NoError(t, err)
 	ln := fasthttputil.NewInmemoryListener()
 	go func() {
-		_ = (&fasthttp.Server{Handler: handler, StreamRequestBody: true, MaxRequestBodySize: math.MaxInt}).Serve(ln) // ends with ln
+		// ends with ln
+		_ = (&fasthttp.Server{Handler: handler, StreamRequestBody: true, MaxRequestBodySize: math.MaxInt}).Serve(ln)
 	}()
 	t.Cleanup(func() { _ = ln.Close() })
 	client := s3.New(s3.Options{
-		BaseEndpoint: aws.String("http://node"), Region: Region, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
-		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return ln.Dial() }}},
+		BaseEndpoint: aws.String("http://node"), Region: Region, UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider("key", "secret", ""),
+		HTTPClient: &http.Client{
+			Transport: &http.Transport{
+				DialContext: func(context.Context, string, string) (net.Conn, error) { return ln.Dial() },
+			},
+		},
 	})
 	put := func(name string) error {
 		_, err := client.PutObject(t.Context(), &s3.PutObjectInput{
-			Bucket: aws.String("bucket"), Key: &name, Body: strings.NewReader("x"), ContentType: aws.String("text/" + name), CacheControl: aws.String("max-age=" + name),
+			Bucket: aws.String("bucket"), Key: &name, Body: strings.NewReader("x"),
+			ContentType: aws.String("text/" + name), CacheControl: aws.String("max-age=" + name),
 		})
 		return err
 	}

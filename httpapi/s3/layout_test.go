@@ -44,7 +44,8 @@ func TestTheSizesOfPartsAreFoundAgain(t *testing.T) {
 		var want []uint64
 		for i := range test.parts {
 			size := test.size(i)
-			want, parts = append(want, size), append(parts, &messages.FileRow{SizeBytes: size, Extents: extentsOf(size)})
+			want, parts =
+				append(want, size), append(parts, &messages.FileRow{SizeBytes: size, Extents: extentsOf(size)})
 			object.SizeBytes, object.Extents = object.SizeBytes+size, append(object.Extents, parts[i].Extents...)
 		}
 		addLayout(object.Meta, parts, true)

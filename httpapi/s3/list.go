@@ -54,7 +54,8 @@ func (f *files) list(ctx context.Context, l listing) (*page, error) {
 		return p, nil // no key can match
 	}
 	req := &messages.List{
-		Prefix: root + l.prefix, Delimiter: strings.Clone(l.delimiter), After: root + l.after, Limit: uint32(l.most), Of: l.of,
+		Prefix: root + l.prefix, Delimiter: strings.Clone(l.delimiter), After: root + l.after,
+		Limit: uint32(l.most), Of: l.of,
 		DirectoryFile: directoryFile,
 	}
 	if req.AfterVersion, err = c.resumeBelow(ctx, l); err != nil {
@@ -67,9 +68,11 @@ func (f *files) list(ctx context.Context, l listing) (*page, error) {
 	for _, file := range reply.Files {
 		kind, sum := storedChecksum(file.Row)
 		p.objects = append(p.objects, s3response.Object{
-			Key: new(keyOf(bucket, file.Path)), ETag: new(etagOf(file.Row)), LastModified: modified(file.Row), Size: new(int64(file.Row.SizeBytes)),
+			Key: new(keyOf(bucket, file.Path)), ETag: new(etagOf(file.Row)), LastModified: modified(file.Row),
+			Size:              new(int64(file.Row.SizeBytes)),
 			ChecksumAlgorithm: []types.ChecksumAlgorithm{algorithmOf(kind)}, ChecksumType: typeOf(sum),
-			StorageClass: types.ObjectStorageClass(classOf(file.Row)), Owner: &types.Owner{ID: &c.tenant, DisplayName: &c.tenant},
+			StorageClass: types.ObjectStorageClass(classOf(file.Row)),
+			Owner:        &types.Owner{ID: &c.tenant, DisplayName: &c.tenant},
 		})
 	}
 	for _, dir := range reply.Prefixes {
@@ -116,15 +119,19 @@ func keysWanted(most *int32) int32 {
 }
 
 // ListObjects is version 1 of the listing, in which the next page begins after a key.
-func (f *files) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (out s3response.ListObjectsResult, err error) {
-	prefix, delimiter, marker := backend.GetStringFromPtr(in.Prefix), backend.GetStringFromPtr(in.Delimiter), backend.GetStringFromPtr(in.Marker)
+func (f *files) ListObjects(
+	ctx context.Context, in *s3.ListObjectsInput,
+) (out s3response.ListObjectsResult, err error) {
+	prefix, delimiter, marker :=
+		backend.GetStringFromPtr(in.Prefix), backend.GetStringFromPtr(in.Delimiter), backend.GetStringFromPtr(in.Marker)
 	most := keysWanted(in.MaxKeys)
 	p, err := f.list(ctx, listing{bucket: *in.Bucket, prefix: prefix, delimiter: delimiter, after: marker, most: most})
 	if err != nil {
 		return out, f.failure(err)
 	}
 	out = s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: textOrNil(prefix), Marker: textOrNil(marker), MaxKeys: &most, Delimiter: textOrNil(delimiter),
+		Name: in.Bucket, Prefix: textOrNil(prefix), Marker: textOrNil(marker), MaxKeys: &most,
+		Delimiter:   textOrNil(delimiter),
 		IsTruncated: new(p.next != ""), Contents: p.objects, CommonPrefixes: p.prefixes,
 	}
 	if p.next != "" {
@@ -135,17 +142,21 @@ func (f *files) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (out s
 }
 
 // ListObjectsV2 lists a bucket.
-func (f *files) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (out s3response.ListObjectsV2Result, err error) {
+func (f *files) ListObjectsV2(
+	ctx context.Context, in *s3.ListObjectsV2Input,
+) (out s3response.ListObjectsV2Result, err error) {
 	most, root, after := keysWanted(in.MaxKeys), "/"+*in.Bucket+"/", backend.GetStringFromPtr(in.StartAfter)
 	if token := backend.GetStringFromPtr(in.ContinuationToken); token != "" {
 		path, err := base64.RawURLEncoding.DecodeString(token)
 		if err != nil || !strings.HasPrefix(string(path), root) {
-			return out, f.failure(model.Errorf(model.CodeInvalidArgument, "list", "the continuation token is not one of this bucket"))
+			return out, f.failure(model.Errorf(model.CodeInvalidArgument, "list",
+				"the continuation token is not one of this bucket"))
 		}
 		after = string(path[len(root):])
 	}
 	p, err := f.list(ctx, listing{
-		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix), delimiter: backend.GetStringFromPtr(in.Delimiter), after: after, most: most,
+		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix),
+		delimiter: backend.GetStringFromPtr(in.Delimiter), after: after, most: most,
 	})
 	if err != nil {
 		return out, f.failure(err)
@@ -171,10 +182,13 @@ func (f *files) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (o
 }
 
 // ListObjectVersions lists the versions and delete markers of a bucket, those of a key newest first.
-func (f *files) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersionsInput) (out s3response.ListVersionsResult, err error) {
+func (f *files) ListObjectVersions(
+	ctx context.Context, in *s3.ListObjectVersionsInput,
+) (out s3response.ListVersionsResult, err error) {
 	l := listing{
-		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix), delimiter: backend.GetStringFromPtr(in.Delimiter),
-		after: backend.GetStringFromPtr(in.KeyMarker), afterVersion: backend.GetStringFromPtr(in.VersionIdMarker),
+		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix),
+		delimiter: backend.GetStringFromPtr(in.Delimiter),
+		after:     backend.GetStringFromPtr(in.KeyMarker), afterVersion: backend.GetStringFromPtr(in.VersionIdMarker),
 		most: keysWanted(in.MaxKeys), of: messages.List_VERSIONS,
 	}
 	p, err := f.list(ctx, l)
@@ -183,7 +197,8 @@ func (f *files) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersion
 	}
 	out = s3response.ListVersionsResult{
 		Name: in.Bucket, Prefix: &l.prefix, KeyMarker: &l.after, VersionIdMarker: &l.afterVersion, MaxKeys: &l.most,
-		Delimiter: textOrNil(l.delimiter), IsTruncated: new(p.next != ""), NextKeyMarker: textOrNil(p.next), CommonPrefixes: p.prefixes,
+		Delimiter: textOrNil(l.delimiter), IsTruncated: new(p.next != ""), NextKeyMarker: textOrNil(p.next),
+		CommonPrefixes: p.prefixes,
 	}
 	var entries []versionEntry
 	for i, o := range p.objects {
@@ -198,8 +213,10 @@ func (f *files) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersion
 			continue
 		}
 		entries = append(entries, versionEntry{"Version", s3response.ObjectVersion{
-			Key: o.Key, ETag: o.ETag, LastModified: o.LastModified, Size: o.Size, Owner: o.Owner, IsLatest: latest, VersionId: &version,
-			StorageClass: types.ObjectVersionStorageClass(o.StorageClass), ChecksumAlgorithm: o.ChecksumAlgorithm, ChecksumType: o.ChecksumType,
+			Key: o.Key, ETag: o.ETag, LastModified: o.LastModified, Size: o.Size, Owner: o.Owner, IsLatest: latest,
+			VersionId:    &version,
+			StorageClass: types.ObjectVersionStorageClass(o.StorageClass), ChecksumAlgorithm: o.ChecksumAlgorithm,
+			ChecksumType: o.ChecksumType,
 		}})
 	}
 	out.EncodingType, err = encodeKeys(ctx, p.keys(out.Prefix, out.Delimiter, out.KeyMarker, out.NextKeyMarker))

@@ -53,7 +53,9 @@ const (
 )
 
 // CreateMultipartUpload begins an upload of an object in parts.
-func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateMultipartUploadInput) (out s3response.InitiateMultipartUploadResult, err error) {
+func (f *files) CreateMultipartUpload(
+	ctx context.Context, in s3response.CreateMultipartUploadInput,
+) (out s3response.InitiateMultipartUploadResult, err error) {
 	c, err := f.caller(ctx, model.RoleReadWrite)
 	if err != nil {
 		return out, f.failure(err)
@@ -84,9 +86,17 @@ func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	binary.BigEndian.PutUint64(id[:], uint64(time.Now().UnixMicro())<<8) // ids sort by age
 	_, _ = rand.Read(id[7:])                                             // never fails (crypto/rand)
 	in.Metadata = with(requestOf(ctx).meta, in.Metadata)
-	a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, in.Tagging}
-	out = s3response.InitiateMultipartUploadResult{Bucket: *in.Bucket, Key: *in.Key, UploadId: hex.EncodeToString(id[:])}
-	own := map[string]string{metaBucket: *in.Bucket, metaKey: *in.Key, metaTier: strconv.Itoa(int(tier)), metaAsked: strconv.Itoa(int(asked))}
+	a := attributes{
+		in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires,
+		in.WebsiteRedirectLocation, in.Tagging,
+	}
+	out = s3response.InitiateMultipartUploadResult{
+		Bucket: *in.Bucket, Key: *in.Key, UploadId: hex.EncodeToString(id[:]),
+	}
+	own := map[string]string{
+		metaBucket: *in.Bucket, metaKey: *in.Key, metaTier: strconv.Itoa(int(tier)),
+		metaAsked: strconv.Itoa(int(asked)),
+	}
 	if in.ChecksumAlgorithm != "" {
 		own[metaKind] = strings.ToLower(string(in.ChecksumAlgorithm))
 	}
@@ -94,7 +104,8 @@ func (f *files) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 		own[metaFull] = "yes"
 	}
 	_, err = c.put(ctx, &model.PutRequest{
-		Tenant: c.tenant, Path: uploadsDir + out.UploadId, ContentType: backend.GetStringFromPtr(in.ContentType), Body: strings.NewReader(""), Meta: with(a.meta(), own),
+		Tenant: c.tenant, Path: uploadsDir + out.UploadId, ContentType: backend.GetStringFromPtr(in.ContentType),
+		Body: strings.NewReader(""), Meta: with(a.meta(), own),
 	})
 	return out, f.failure(err)
 }
@@ -168,18 +179,22 @@ func (f *files) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 }
 
 // UploadPartCopy stores a range of an object as a part of an upload.
-func (f *files) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) (out s3response.CopyPartResult, err error) {
+func (f *files) UploadPartCopy(
+	ctx context.Context, in *s3.UploadPartCopyInput,
+) (out s3response.CopyPartResult, err error) {
 	c, err := f.caller(ctx, model.RoleReadWrite)
 	if err != nil {
 		return out, f.failure(err)
 	}
 	source, row, err := c.source(ctx, *in.CopySource, in.ExpectedSourceBucketOwner, backend.PreConditions{
-		IfMatch: in.CopySourceIfMatch, IfNoneMatch: in.CopySourceIfNoneMatch, IfModSince: in.CopySourceIfModifiedSince, IfUnmodeSince: in.CopySourceIfUnmodifiedSince,
+		IfMatch: in.CopySourceIfMatch, IfNoneMatch: in.CopySourceIfNoneMatch, IfModSince: in.CopySourceIfModifiedSince,
+		IfUnmodeSince: in.CopySourceIfUnmodifiedSince,
 	})
 	if err != nil {
 		return out, f.failure(err)
 	}
-	from, length, err := backend.ParseCopySourceRange(int64(row.SizeBytes), backend.GetStringFromPtr(in.CopySourceRange))
+	from, length, err := backend.ParseCopySourceRange(int64(row.SizeBytes),
+		backend.GetStringFromPtr(in.CopySourceRange))
 	if err != nil {
 		return out, err
 	}
@@ -187,11 +202,14 @@ func (f *files) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	if err != nil {
 		return out, f.failure(err)
 	}
-	part, err := c.putPart(ctx, *in.Bucket, *in.Key, *in.UploadId, *in.PartNumber, length, io.LimitReader(read, length), nil)
+	part, err := c.putPart(ctx, *in.Bucket, *in.Key, *in.UploadId, *in.PartNumber, length,
+		io.LimitReader(read, length), nil)
 	if err != nil {
 		return out, f.failure(err)
 	}
-	out = s3response.CopyPartResult{ETag: new(etagOf(part)), LastModified: *modified(part), CopySourceVersionId: versionHeader(row)}
+	out = s3response.CopyPartResult{
+		ETag: new(etagOf(part)), LastModified: *modified(part), CopySourceVersionId: versionHeader(row),
+	}
 	setPartChecksum(&out, part)
 	return out, nil
 }
@@ -202,7 +220,9 @@ func (c *caller) parts(id string) multipart.Parts {
 
 // CompleteMultipartUpload makes an object of the parts of an upload. They are not copied. To complete an upload again
 // succeeds again.
-func (f *files) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput) (out s3response.CompleteMultipartUploadResult, version string, err error) {
+func (f *files) CompleteMultipartUpload(
+	ctx context.Context, in *s3.CompleteMultipartUploadInput,
+) (out s3response.CompleteMultipartUploadResult, version string, err error) {
 	c, err := f.caller(ctx, model.RoleReadWrite)
 	if err != nil {
 		return out, "", f.failure(err)
@@ -212,7 +232,8 @@ func (f *files) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 		return out, "", f.failure(err)
 	}
 	row, err := c.complete(ctx, path, in)
-	for try := 1; changed(err) && try < completeTries; try++ { // a part was stored again meanwhile, with the same content
+	// a part was stored again meanwhile, with the same content
+	for try := 1; changed(err) && try < completeTries; try++ {
 		row, err = c.complete(ctx, path, in)
 	}
 	if err != nil { // another request may have done it meanwhile, or this one before, and its answer was lost
@@ -231,10 +252,13 @@ func (f *files) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 }
 
 // completed returns the object that the same request has made, if it is among the newest versions of its path, or nil.
-func (c *caller) completed(ctx context.Context, path string, in *s3.CompleteMultipartUploadInput) (row *messages.FileRow, err error) {
+func (c *caller) completed(
+	ctx context.Context, path string, in *s3.CompleteMultipartUploadInput,
+) (row *messages.FileRow, err error) {
 	sums := md5.New()
 	for _, part := range in.MultipartUpload.Parts {
-		sum, _ := hex.DecodeString(strings.Trim(backend.GetStringFromPtr(part.ETag), `"`)) // a malformed one matches no object
+		// a malformed one matches no object
+		sum, _ := hex.DecodeString(strings.Trim(backend.GetStringFromPtr(part.ETag), `"`))
 		sums.Write(sum)
 	}
 	etag := fmt.Sprintf("%x-%d", sums.Sum(nil), len(in.MultipartUpload.Parts))
@@ -247,7 +271,9 @@ func (c *caller) completed(ctx context.Context, path string, in *s3.CompleteMult
 	return row, err
 }
 
-func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMultipartUploadInput) (*messages.FileRow, error) {
+func (c *caller) complete(
+	ctx context.Context, path string, in *s3.CompleteMultipartUploadInput,
+) (*messages.FileRow, error) {
 	upload, err := c.upload(ctx, *in.Bucket, *in.Key, *in.UploadId)
 	if err != nil {
 		return nil, err
@@ -276,13 +302,15 @@ func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMulti
 	}
 	// The command also removes the upload's record, so of a complete and an abort only one succeeds.
 	file.Conditions = &messages.Conditions{
-		MustNotExist: req.MustNotExist, Versions: req.Versions, Source: uploadsDir + *in.UploadId, SourceVersion: upload.Version,
+		MustNotExist: req.MustNotExist, Versions: req.Versions, Source: uploadsDir + *in.UploadId,
+		SourceVersion: upload.Version,
 	}
 	row, err := c.compose(ctx, &messages.ComposeFile{File: file, Directory: partsDir + *in.UploadId, Parts: parts})
 	if err != nil {
 		return nil, err
 	}
-	_, _ = c.Store.Delete(ctx, c.tenant, uploadsDir+*in.UploadId, nil) // before cluster version 3 the record is still there
+	// before cluster version 3 the record is still there
+	_, _ = c.Store.Delete(ctx, c.tenant, uploadsDir+*in.UploadId, nil)
 	c.removeParts(ctx, *in.UploadId)
 	return row, nil
 }
@@ -290,7 +318,8 @@ func (c *caller) complete(ctx context.Context, path string, in *s3.CompleteMulti
 // removeParts frees the parts that are left of an upload that has ended. Parts that it misses expire within minutes.
 func (c *caller) removeParts(ctx context.Context, id string) {
 	if err := c.parts(id).Remove(ctx); err != nil {
-		c.Log.Warn("parts of an S3 upload that has ended could not be removed; they will expire", "upload", id, "error", err)
+		c.Log.Warn("parts of an S3 upload that has ended could not be removed; they will expire",
+			"upload", id, "error", err)
 	}
 }
 

@@ -60,7 +60,9 @@ func (c *caller) stat(ctx context.Context, path string) (*messages.FileRow, erro
 }
 
 // object authorizes a request for an existing object, and returns its path and row.
-func (f *files) object(ctx context.Context, bucket, key, version string, needs model.Role) (*caller, string, *messages.FileRow, error) {
+func (f *files) object(
+	ctx context.Context, bucket, key, version string, needs model.Role,
+) (*caller, string, *messages.FileRow, error) {
 	c, err := f.caller(ctx, needs)
 	if err != nil {
 		return nil, "", nil, err
@@ -74,7 +76,9 @@ func (f *files) object(ctx context.Context, bucket, key, version string, needs m
 }
 
 // PutObject stores an object.
-func (f *files) PutObject(ctx context.Context, in s3response.PutObjectInput) (out s3response.PutObjectOutput, err error) {
+func (f *files) PutObject(
+	ctx context.Context, in s3response.PutObjectInput,
+) (out s3response.PutObjectOutput, err error) {
 	row, err := f.putObject(ctx, &in)
 	if err != nil {
 		return out, f.failure(err)
@@ -116,7 +120,10 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 		return nil, err
 	}
 	in.Metadata = with(requestOf(ctx).meta, in.Metadata)
-	a := attributes{in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires, in.WebsiteRedirectLocation, in.Tagging}
+	a := attributes{
+		in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires,
+		in.WebsiteRedirectLocation, in.Tagging,
+	}
 	kind := *in.ContentType
 	if strings.HasSuffix(*in.Key, "/") && *in.ContentLength == 0 {
 		kind = backend.DirContentType
@@ -134,7 +141,9 @@ func unheeded(ctx context.Context, lock bool) error {
 		return s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
 	}
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
-		for _, name := range []string{"X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Customer-Algorithm"} {
+		for _, name := range []string{
+			"X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Customer-Algorithm",
+		} {
 			if len(request.Request.Header.Peek(name)) > 0 {
 				return notThere("objects are not encrypted here; leave " + name + " out, and keep the disks encrypted")
 			}
@@ -199,7 +208,8 @@ func (f *files) read(ctx context.Context, in *s3.HeadObjectInput) (*reading, err
 	c, path, row, err := f.object(ctx, *in.Bucket, *in.Key, version, model.RoleReadOnly)
 	if err == nil {
 		err = backend.EvaluatePreconditions(etagOf(row), *modified(row), backend.PreConditions{
-			IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
+			IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince,
+			IfUnmodeSince: in.IfUnmodifiedSince,
 		})
 	}
 	if err != nil {
@@ -212,16 +222,20 @@ func (f *files) read(ctx context.Context, in *s3.HeadObjectInput) (*reading, err
 		err = r.selectPart(ctx, *in.PartNumber)
 		partial, parts = r.length > 0, int32(partCount(row))
 	} else {
-		r.from, r.length, partial, err = backend.ParseObjectRange(int64(row.SizeBytes), backend.GetStringFromPtr(in.Range))
+		r.from, r.length, partial, err = backend.ParseObjectRange(int64(row.SizeBytes),
+			backend.GetStringFromPtr(in.Range))
 	}
 	if err != nil {
 		return nil, err
 	}
 	r.head = &s3.HeadObjectOutput{
-		AcceptRanges: new("bytes"), ContentLength: &r.length, ContentType: contentType(row), ETag: new(etagOf(row)), LastModified: modified(row), Metadata: shown(row),
-		ContentEncoding: kept(row, "content-encoding"), ContentDisposition: kept(row, "content-disposition"), ContentLanguage: kept(row, "content-language"),
-		CacheControl: kept(row, "cache-control"), ExpiresString: kept(row, "expires"), StorageClass: classOf(row),
-		WebsiteRedirectLocation: textOrNil(row.Meta[metaRedirect]), VersionId: textOrNil(cmp.Or(versionHeader(row), version)),
+		AcceptRanges: new("bytes"), ContentLength: &r.length, ContentType: contentType(row), ETag: new(etagOf(row)),
+		LastModified: modified(row), Metadata: shown(row),
+		ContentEncoding: kept(row, "content-encoding"), ContentDisposition: kept(row, "content-disposition"),
+		ContentLanguage: kept(row, "content-language"),
+		CacheControl:    kept(row, "cache-control"), ExpiresString: kept(row, "expires"), StorageClass: classOf(row),
+		WebsiteRedirectLocation: textOrNil(row.Meta[metaRedirect]),
+		VersionId:               textOrNil(cmp.Or(versionHeader(row), version)),
 	}
 	if parts > 0 {
 		r.head.PartsCount = &parts
@@ -258,18 +272,24 @@ func tagCount(row *messages.FileRow) *int32 {
 // GetObject reads an object.
 func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
 	r, err := f.read(ctx, &s3.HeadObjectInput{
-		Bucket: in.Bucket, Key: in.Key, Range: in.Range, PartNumber: in.PartNumber, ChecksumMode: in.ChecksumMode, VersionId: in.VersionId,
-		IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModifiedSince: in.IfModifiedSince, IfUnmodifiedSince: in.IfUnmodifiedSince,
+		Bucket: in.Bucket, Key: in.Key, Range: in.Range, PartNumber: in.PartNumber, ChecksumMode: in.ChecksumMode,
+		VersionId: in.VersionId,
+		IfMatch:   in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModifiedSince: in.IfModifiedSince,
+		IfUnmodifiedSince: in.IfUnmodifiedSince,
 	})
 	if err != nil {
 		return nil, f.failure(err)
 	}
 	h, tags := r.head, tagCount(r.row)
 	out := &s3.GetObjectOutput{
-		AcceptRanges: h.AcceptRanges, ContentLength: h.ContentLength, ContentRange: h.ContentRange, ContentType: h.ContentType, ETag: h.ETag,
-		LastModified: h.LastModified, Metadata: h.Metadata, ContentEncoding: h.ContentEncoding, ContentDisposition: h.ContentDisposition,
-		ContentLanguage: h.ContentLanguage, CacheControl: h.CacheControl, ExpiresString: h.ExpiresString, StorageClass: h.StorageClass,
-		TagCount: tags, PartsCount: h.PartsCount, WebsiteRedirectLocation: h.WebsiteRedirectLocation, VersionId: h.VersionId,
+		AcceptRanges: h.AcceptRanges, ContentLength: h.ContentLength, ContentRange: h.ContentRange,
+		ContentType: h.ContentType, ETag: h.ETag,
+		LastModified: h.LastModified, Metadata: h.Metadata, ContentEncoding: h.ContentEncoding,
+		ContentDisposition: h.ContentDisposition,
+		ContentLanguage:    h.ContentLanguage, CacheControl: h.CacheControl, ExpiresString: h.ExpiresString,
+		StorageClass: h.StorageClass,
+		TagCount:     tags, PartsCount: h.PartsCount, WebsiteRedirectLocation: h.WebsiteRedirectLocation,
+		VersionId: h.VersionId,
 	}
 	kind, _ := storedChecksum(r.row)
 	setSum(out, kind, r.sum)

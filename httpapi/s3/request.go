@@ -92,13 +92,16 @@ var (
 	commonParameters = []string{"", "x-id", tenantParameter}
 	// listParameters are the parameters of lists. Clients also send them without a value.
 	listParameters = []string{
-		"prefix", "delimiter", "marker", "start-after", "continuation-token", "encoding-type", "fetch-owner", "list-type",
+		"prefix", "delimiter", "marker", "start-after", "continuation-token", "encoding-type",
+		"fetch-owner", "list-type",
 		"max-keys", "max-uploads", "key-marker", "upload-id-marker", "version-id-marker",
 	}
 	// unsupportedHeaders turn a PUT into an operation that does not exist here.
 	unsupportedHeaders = []string{"x-amz-write-offset-bytes", "x-amz-rename-source"}
 	// headersOnly begin the headers that a presigned URL must not move into its query, where they would be ignored.
-	headersOnly = append([]string{"x-amz-copy-source", "x-amz-server-side-encryption", "x-amz-object-lock", "x-amz-grant"},
+	headersOnly = append([]string{
+		"x-amz-copy-source", "x-amz-server-side-encryption", "x-amz-object-lock", "x-amz-grant",
+	},
 		unsupportedHeaders...)
 )
 
@@ -169,14 +172,16 @@ func (r *request) findAction() error {
 			continue
 		}
 		if r.subresource != "" {
-			return model.Errorf(model.CodeInvalidArgument, "read request", "?%s conflicts with ?%s", name, r.subresource)
+			return model.Errorf(model.CodeInvalidArgument, "read request", "?%s conflicts with ?%s", name,
+				r.subresource)
 		}
 		r.subresource = string(name)
 	}
 	r.action = actions[r.route]
 	for name, value := range r.http.QueryArgs().All() {
 		if !r.takes(string(name), len(value) > 0) {
-			return notThere(r.method + " with ?" + url.QueryEscape(string(name)) + " is not supported; nothing was changed")
+			return notThere(r.method + " with ?" + url.QueryEscape(string(name)) +
+				" is not supported; nothing was changed")
 		}
 	}
 	for _, name := range unsupportedHeaders {

@@ -14,7 +14,8 @@ func TestAnUnknownOperationIsNotTakenForAPlainOne(t *testing.T) {
 	s.want("", "writer", "PUT /empty", "")
 	writes := s.store.writes
 	for _, line := range []string{
-		"PUT /pail/a?foo", "PUT /pail/a?foo=1", "PUT /pail/a?renameObject", "PUT /pail/a?policy", "PUT /pail/a?versionId=1",
+		"PUT /pail/a?foo", "PUT /pail/a?foo=1", "PUT /pail/a?renameObject", "PUT /pail/a?policy",
+		"PUT /pail/a?versionId=1",
 		"PUT /pail/a?uploads", "PUT /pail/a?X-Amz-Copy-Source=pail/open/a", "PUT /pail/a?x-amz-write-offset-bytes=1",
 		"DELETE /pail/open/a?acl", "DELETE /pail/open/a?partNumber=1", "DELETE pail.s3.example/open/a?cors",
 		"DELETE /empty?something", "DELETE /empty?versioning", "DELETE /empty?versionId=1", "PUT /new?abac",

@@ -65,7 +65,9 @@ func (*rowStore) Content(context.Context, string, string, *messages.FileRow, uin
 	return strings.NewReader(""), nil
 }
 
-func (s *rowStore) Delete(_ context.Context, tenant, path string, _ *messages.Conditions) (*messages.CommandResult, error) {
+func (s *rowStore) Delete(
+	_ context.Context, tenant, path string, _ *messages.Conditions,
+) (*messages.CommandResult, error) {
 	s.mu.Lock() // only DeleteObjects calls the store from several goroutines
 	defer s.mu.Unlock()
 	s.writes++
@@ -127,8 +129,9 @@ func siteOf(t *testing.T, store *rowStore) *site {
 	s.handler, err = New(Config{
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
 		Keys: namedKeys{
-			"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
-			"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
+			"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite},
+			"reader": {Role: model.RoleReadOnly},
+			"acme":   {Role: model.RoleReadWrite, Tenant: "acme"},
 		},
 		Refused: func(name, _, path, _, _ string) { s.refused = append(s.refused, name+" "+path) },
 	})
@@ -169,7 +172,9 @@ func (s *site) sign(req *http.Request, key, region string, at time.Time) *http.R
 
 // presigned returns a line with the signature in its query.
 func (s *site) presigned(key, line string) string {
-	req, keys := s.request("", line+"?X-Amz-Expires=3600", ""), aws.Credentials{AccessKeyID: key, SecretAccessKey: "secret"}
+	req, keys := s.request("", line+"?X-Amz-Expires=3600", ""), aws.Credentials{
+		AccessKeyID: key, SecretAccessKey: "secret",
+	}
 	url, _, err := signer().PresignHTTP(s.t.Context(), keys, req, unsignedPayload, "s3", Region, time.Now())
 	require.NoError(s.t, err)
 	return req.Method + " " + strings.TrimPrefix(url, "http://")

@@ -50,7 +50,10 @@ func (f *files) ListParts(ctx context.Context, in *s3.ListPartsInput) (out s3res
 		if err != nil {
 			continue // not a part
 		}
-		out.Parts = append(out.Parts, s3response.Part{PartNumber: number, ETag: etagOf(part.Row), Size: int64(part.Row.SizeBytes), LastModified: *modified(part.Row)})
+		out.Parts = append(out.Parts, s3response.Part{
+			PartNumber: number, ETag: etagOf(part.Row), Size: int64(part.Row.SizeBytes),
+			LastModified: *modified(part.Row),
+		})
 		if about.ChecksumAlgorithm != "" {
 			setChecksum(&out.Parts[len(out.Parts)-1], part.Row)
 		}

@@ -106,7 +106,9 @@ func (c *caller) rules(ctx context.Context, bucket string) ([]*messages.Versioni
 }
 
 // GetBucketVersioning says whether a bucket keeps old versions.
-func (f *files) GetBucketVersioning(ctx context.Context, bucket string) (out s3response.GetBucketVersioningOutput, err error) {
+func (f *files) GetBucketVersioning(
+	ctx context.Context, bucket string,
+) (out s3response.GetBucketVersioningOutput, err error) {
 	// The library also asks before each write, but needs the answer only for object lock, which no bucket has.
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok && !request.IsGet() {
 		return out, nil
@@ -132,7 +134,9 @@ func (f *files) PutBucketVersioning(ctx context.Context, bucket string, status t
 	if err != nil {
 		return f.failure(err)
 	}
-	rule := &messages.SetVersioning{Tenant: c.tenant, Prefix: "/" + bucket + "/", State: messages.VersioningState_VERSIONING_ENABLED}
+	rule := &messages.SetVersioning{
+		Tenant: c.tenant, Prefix: "/" + bucket + "/", State: messages.VersioningState_VERSIONING_ENABLED,
+	}
 	if status == types.BucketVersioningStatusSuspended {
 		rule.State = messages.VersioningState_VERSIONING_SUSPENDED
 	}

@@ -22,7 +22,9 @@ func TestGenerate_TheFilesAreAsTheMessagesDeclareThem(t *testing.T) {
 		assert.True(t, string(want) == string(content), "%s is out of date: run make proto", name)
 	}
 
-	more := append(slices.Clone(settings.All()), settings.Setting{Key: "disk.new", Kind: settings.Share, About: "A new one."})
+	more := append(slices.Clone(settings.All()), settings.Setting{
+		Key: "disk.new", Kind: settings.Share, About: "A new one.",
+	})
 	files, err = generate(old, more)
 	require.NoError(t, err)
 	assert.Contains(t, string(files[document]), "A new one.")

@@ -53,7 +53,9 @@ func (o *object) goTypes() string {
 // write declares the type. Its fields are in the order of their JSON names, as in the server's answer.
 func (o *object) write(out *strings.Builder) {
 	fmt.Fprintf(out, "\n%stype %s struct {\n", comment(o.name+" "+o.about), o.name)
-	fields := slices.SortedFunc(slices.Values(o.fields), func(a, b field) int { return strings.Compare(a.name, b.name) })
+	fields := slices.SortedFunc(slices.Values(o.fields), func(a, b field) int {
+		return strings.Compare(a.name, b.name)
+	})
 	for _, f := range fields {
 		tag := f.name
 		if f.absent {

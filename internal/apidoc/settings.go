@@ -23,7 +23,8 @@ func configObject(doc []byte, list []settings.Setting) (*object, error) {
 		return nil, fmt.Errorf("the schema Config of %s: %w", document, err)
 	}
 	config := &object{name: "Config", about: "is the configuration of the cluster.", fields: []field{
-		{name: "version", goType: "uint64", about: "Version is the log index of the last change.", schema: old.Properties["version"]},
+		{name: "version", goType: "uint64", about: "Version is the log index of the last change.",
+			schema: old.Properties["version"]},
 		{
 			name: "without_effect", goType: "[]IdleSetting", absent: true, schema: old.Properties["without_effect"],
 			about: "WithoutEffect are settings that are on and do nothing at the licence level in force.",

@@ -65,7 +65,8 @@ func TestParse_RefusesWhatItDoesNotUnderstand(t *testing.T) {
 		{"an edit without an end", header + "--- file a.go\n--- old\nx\n--- new\ny\n", "no --- end"},
 		{"sections out of order", header + "--- file a.go\n--- new\n", "--- new where --- old belongs"},
 		{"an edit of nothing", header + "--- file a.go\n--- old\n--- new\ny\n--- end\n", "changes nothing"},
-		{"an edit that changes nothing", header + "--- file a.go\n--- old\nx\n--- new\nx\n--- end\n", "changes nothing"},
+		{"an edit that changes nothing", header + "--- file a.go\n--- old\nx\n--- new\nx\n--- end\n",
+			"changes nothing"},
 		{"a file outside the module", header + "--- file ../a.go\n", "inside the module"},
 		{"text between edits", header + edit + "text\n" + edit, "unexpected text"},
 	} {

@@ -140,7 +140,9 @@ func (e Edit) apply(text string) (string, error) {
 		}
 	}
 	if n != 1 {
-		return "", fmt.Errorf("the old text occurs %d times in %s, not once; bring the planted bug in step with the code:\n%s", n, e.File, e.Old)
+		return "",
+			fmt.Errorf("the old text occurs %d times in %s, not once; bring the planted bug in step with the code:\n%s",
+				n, e.File, e.Old)
 	}
 	var replacement []string
 	if e.New != "" {
@@ -170,7 +172,9 @@ func (h *Harness) passesWithout(ctx context.Context, bug Bug) error {
 	h.mu.Lock()
 	binary, ok := h.binaries[bug.Package]
 	if !ok {
-		binary = sync.OnceValues(func() (string, error) { return h.build(ctx, "unmutated"+bug.Package, bug.Package, "") })
+		binary = sync.OnceValues(func() (string, error) {
+			return h.build(ctx, "unmutated"+bug.Package, bug.Package, "")
+		})
 		h.binaries[bug.Package] = binary
 	}
 	key := bug.Package + "\x00" + bug.Run + "\x00" + strings.Join(bug.Env, "\x00")
@@ -193,7 +197,8 @@ func (h *Harness) passes(ctx context.Context, build func() (string, error), bug 
 	case err != nil:
 		return err
 	case !output.passed:
-		return fmt.Errorf("%s in %s fails without the bug, so it proves nothing:\n%s", bug.Run, bug.Package, tail(output.text))
+		return fmt.Errorf("%s in %s fails without the bug, so it proves nothing:\n%s", bug.Run, bug.Package,
+			tail(output.text))
 	}
 	return nil
 }
@@ -223,11 +228,13 @@ func (h *Harness) run(ctx context.Context, binary string, bug Bug) (testOutput, 
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
-		return testOutput{}, fmt.Errorf("%s ran out of time and was killed, so it proves nothing:\n%s", bug.Run, tail(text.String()))
+		return testOutput{}, fmt.Errorf("%s ran out of time and was killed, so it proves nothing:\n%s", bug.Run,
+			tail(text.String()))
 	case !errors.As(err, &exit):
 		return testOutput{}, fmt.Errorf("run the test %s: %w", bug.Run, err)
 	case exit.ExitCode() < 0: // Go itself exits after a panic; a signal comes from outside
-		return testOutput{}, fmt.Errorf("%s was killed (%w), so it proves nothing:\n%s", bug.Run, err, tail(text.String()))
+		return testOutput{}, fmt.Errorf("%s was killed (%w), so it proves nothing:\n%s", bug.Run, err,
+			tail(text.String()))
 	}
 	if !strings.Contains(text.String(), "=== RUN") {
 		return testOutput{}, fmt.Errorf("-run %s matches no test in %s:\n%s", bug.Run, bug.Package, tail(text.String()))

@@ -121,7 +121,9 @@ func TestHarness_DoesNotCountAsCaught(t *testing.T) {
 			b.Edits[0].Old = "return a + b"
 		})},
 		{"an edit of text that is there twice", "occurs 2 times", with(toyBug("TestSum_Adds"), func(b *Bug) {
-			b.Edits = append([]Edit{{File: "sum/sum.go", Old: "func Spin() bool { return false }", New: "\treturn a + b"}}, b.Edits...)
+			b.Edits = append([]Edit{
+				{File: "sum/sum.go", Old: "func Spin() bool { return false }", New: "\treturn a + b"},
+			}, b.Edits...)
 		})},
 		{"an edit of a file that is gone", "in step with the code", with(toyBug("TestSum_Adds"), func(b *Bug) {
 			b.Edits[0].File = "sum/gone.go"

@@ -81,7 +81,9 @@ func prepare(opt Options) (*Cluster, error) {
 		return nil, err
 	}
 	for i := range opt.Nodes {
-		c.Nodes = append(c.Nodes, &Node{cluster: c, number: i + 1, dir: filepath.Join(opt.Dir, fmt.Sprintf("node-%d", i+1))})
+		c.Nodes = append(c.Nodes, &Node{
+			cluster: c, number: i + 1, dir: filepath.Join(opt.Dir, fmt.Sprintf("node-%d", i+1)),
+		})
 	}
 	return c, Move(c.Nodes...)
 }
@@ -293,7 +295,9 @@ func (c *Cluster) Do(n *Node, method, path string, header http.Header, body stri
 	return err
 }
 
-func (c *Cluster) once(n *Node, method, path string, header http.Header, body string, into any) (status int, err error) {
+func (c *Cluster) once(
+	n *Node, method, path string, header http.Header, body string, into any,
+) (status int, err error) {
 	req, err := http.NewRequest(method, n.URL()+path, strings.NewReader(body))
 	if err != nil {
 		return 0, err

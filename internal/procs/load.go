@@ -88,7 +88,10 @@ func (l *Load) begin(n int, prefixes []string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l.stop, l.mark = cancel, time.Now()
 	for i := range n {
-		w := &writer{load: l, number: i, random: rand.New(rand.NewPCG(l.seed, uint64(i))), client: &http.Client{Timeout: 60 * time.Second, Transport: l.cluster.client.Transport}}
+		w := &writer{
+			load: l, number: i, random: rand.New(rand.NewPCG(l.seed, uint64(i))),
+			client: &http.Client{Timeout: 60 * time.Second, Transport: l.cluster.client.Transport},
+		}
 		for j, prefix := range prefixes {
 			w.files = append(w.files, &file{path: fmt.Sprintf("%s/load-%d/w%d/f%d", prefix, l.seed, i, j)})
 		}
@@ -201,7 +204,8 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 		status, answer, err := w.send(n, method, f.path, body, key)
 		// The write timed out in the gateway's queue. On a slow machine an election can take that long.
 		late := status == http.StatusServiceUnavailable && time.Since(sent) > queuedFor
-		if err == nil && status == http.StatusServiceUnavailable && strings.Contains(answer, "is stopping; ask another node") {
+		if err == nil && status == http.StatusServiceUnavailable &&
+			strings.Contains(answer, "is stopping; ask another node") {
 			err = errStopping
 		}
 		if (err != nil || late) && method == http.MethodDelete {
@@ -235,7 +239,8 @@ func (l *Load) note(began, sent time.Time, ok bool, what string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if took := now.Sub(began); took > l.slowest {
-		l.slowest, l.slowestAt = took, fmt.Sprintf("%s, begun %s, sent last %v before its answer", what, began.UTC().Format("15:04:05.000"), now.Sub(sent).Round(time.Millisecond))
+		l.slowest, l.slowestAt = took, fmt.Sprintf("%s, begun %s, sent last %v before its answer", what,
+			began.UTC().Format("15:04:05.000"), now.Sub(sent).Round(time.Millisecond))
 	}
 	if ok {
 		l.Acknowledged.Add(1)
@@ -315,9 +320,12 @@ func (w *writer) look(n *Node, f *file) (again bool, err error) {
 	case f.content == nil && resp.StatusCode == http.StatusNotFound:
 		return false, nil
 	case resp.StatusCode != http.StatusOK:
-		return resp.StatusCode == http.StatusServiceUnavailable, fmt.Errorf("GET %s through %s: %d %.300s; %d bytes were acknowledged", f.path, n, resp.StatusCode, got, len(f.content))
+		return resp.StatusCode == http.StatusServiceUnavailable,
+			fmt.Errorf("GET %s through %s: %d %.300s; %d bytes were acknowledged", f.path, n, resp.StatusCode, got,
+				len(f.content))
 	case !bytes.Equal(got, f.content):
-		return false, fmt.Errorf("GET %s through %s: %d bytes, not the %d that were acknowledged", f.path, n, len(got), len(f.content))
+		return false, fmt.Errorf("GET %s through %s: %d bytes, not the %d that were acknowledged", f.path, n, len(got),
+			len(f.content))
 	}
 	return false, nil
 }

@@ -28,7 +28,8 @@ var exceptions = []exception{
 	},
 	{
 		"actors/runtime/sim", []string{"random", "lock"},
-		"the other side of the seam: it replaces the process's random source and guards what protoactor reads from outside",
+		"the other side of the seam: it replaces the process's random source and guards what protoactor reads from " +
+			"outside",
 	},
 	{
 		"actors/runtime/root.go", []string{"lock"},
@@ -64,7 +65,9 @@ func staleExceptions(t *Tree, table []exception) []Violation {
 	var found []Violation
 	for _, e := range table {
 		if !slices.ContainsFunc(t.files, func(f *file) bool { return under(f.path, e.path) }) {
-			found = append(found, Violation{e.path, 1, "exception", "no such path; remove it from internal/tidy/exceptions.go"})
+			found = append(found, Violation{
+				e.path, 1, "exception", "no such path; remove it from internal/tidy/exceptions.go",
+			})
 		}
 		if len(strings.Fields(e.reason)) < 4 {
 			found = append(found, Violation{e.path, 1, "exception", "give the reason in a sentence"})

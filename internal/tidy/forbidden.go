@@ -20,15 +20,23 @@ type ban struct {
 
 // bans lists what confined packages may not call, by rule.
 var bans = []ban{
-	{"clock", "time", "Now Since Until After Sleep Tick NewTimer NewTicker AfterFunc", "", "take the time from the runtime, or set a timer with the context"},
-	{"clock", "context", "WithTimeout WithTimeoutCause WithDeadline WithDeadlineCause", "", "a deadline on the wall clock cannot be simulated; set a timer with the context"},
-	{"random", "math/rand", "*", "New NewSource NewZipf Rand Source Source64 Zipf", "draw from the runtime's random source"},
-	{"random", "math/rand/v2", "*", "New NewPCG NewChaCha8 NewZipf Rand Source PCG ChaCha8 Zipf", "draw from the runtime's random source"},
+	{"clock", "time", "Now Since Until After Sleep Tick NewTimer NewTicker AfterFunc", "",
+		"take the time from the runtime, or set a timer with the context"},
+	{"clock", "context", "WithTimeout WithTimeoutCause WithDeadline WithDeadlineCause", "",
+		"a deadline on the wall clock cannot be simulated; set a timer with the context"},
+	{"random", "math/rand", "*", "New NewSource NewZipf Rand Source Source64 Zipf",
+		"draw from the runtime's random source"},
+	{"random", "math/rand/v2", "*", "New NewPCG NewChaCha8 NewZipf Rand Source PCG ChaCha8 Zipf",
+		"draw from the runtime's random source"},
 	{"random", "crypto/rand", "*", "", "draw from the runtime's random source"},
-	{"lock", "sync", "Mutex RWMutex Cond NewCond Locker Map WaitGroup", "", "state belongs to one actor; send it a message"},
-	{"file", "os", "Open OpenFile OpenRoot OpenInRoot Create CreateTemp ReadFile WriteFile Remove RemoveAll Rename Mkdir MkdirAll MkdirTemp ReadDir Stat Lstat Truncate Chmod Chown Chtimes Link Symlink Readlink DirFS NewFile Pipe CopyFS Exit", "", "go through the runtime: FS for files, Halt to end the node"},
+	{"lock", "sync", "Mutex RWMutex Cond NewCond Locker Map WaitGroup", "",
+		"state belongs to one actor; send it a message"},
+	{"file", "os", "Open OpenFile OpenRoot OpenInRoot Create CreateTemp ReadFile WriteFile Remove RemoveAll Rename " +
+		"Mkdir MkdirAll MkdirTemp ReadDir Stat Lstat Truncate Chmod Chown Chtimes Link Symlink Readlink DirFS " +
+		"NewFile Pipe CopyFS Exit", "", "go through the runtime: FS for files, Halt to end the node"},
 	{"file", "os/exec", "*", "", "actors start no processes"},
-	{"network", "net", "Dial DialTimeout DialTCP DialUDP Dialer Listen ListenTCP ListenUDP ListenPacket ListenConfig", "", "send a message; the runtime is the network"},
+	{"network", "net", "Dial DialTimeout DialTCP DialUDP Dialer Listen ListenTCP ListenUDP ListenPacket ListenConfig",
+		"", "send a message; the runtime is the network"},
 	{"network", "net/http", "*", "", "send a message; HTTP ends in httpapi"},
 }
 
@@ -72,7 +80,9 @@ func forbid(name string) func(*Tree) []Violation {
 func (t *Tree) uses(f *file, b ban) []Violation {
 	var found []Violation
 	if f.imports["."] == b.pkg {
-		found = append(found, Violation{Path: f.path, Line: 1, Text: "dot import of " + b.pkg + " hides its uses; " + b.instead})
+		found = append(found, Violation{
+			Path: f.path, Line: 1, Text: "dot import of " + b.pkg + " hides its uses; " + b.instead,
+		})
 	}
 	ast.Inspect(f.ast, func(n ast.Node) bool {
 		e, isExpr := n.(ast.Expr)
@@ -80,7 +90,9 @@ func (t *Tree) uses(f *file, b ban) []Violation {
 			return true
 		}
 		if pkg, name, ok := f.selected(e); ok && pkg == b.pkg && b.bansName(name) {
-			found = append(found, Violation{Path: f.path, Line: t.line(n.Pos()), Text: pkg + "." + name + " is forbidden here; " + b.instead})
+			found = append(found, Violation{
+				Path: f.path, Line: t.line(n.Pos()), Text: pkg + "." + name + " is forbidden here; " + b.instead,
+			})
 		}
 		return true
 	})

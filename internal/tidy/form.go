@@ -30,7 +30,8 @@ func checkDocs(t *Tree) []Violation {
 		if !strings.HasPrefix(t.packageComment(dir), start) {
 			found = append(found, Violation{
 				Path: path.Join(dir, "doc.go"), Line: 1,
-				Text: "write a package comment that starts with \"" + start + "\" and says what it owns, what it refuses, where to read first",
+				Text: "write a package comment that starts with \"" + start +
+					"\" and says what it owns, what it refuses, where to read first",
 			})
 		}
 	}

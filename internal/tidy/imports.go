@@ -29,9 +29,11 @@ var (
 var layers = []layer{
 	{dir: "cluster/model"},
 	{dir: "cluster/catalog", may: []string{"cluster/model", "messages", "store/kv"}, outside: protoOnly},
-	{dir: "cluster/logconf", may: []string{"cluster/model"}, outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
+	{dir: "cluster/logconf", may: []string{"cluster/model"},
+		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
 	{dir: "cluster/voters", may: []string{"cluster/model", "cluster/election", "messages"}, outside: protoOnly},
-	{dir: "cluster/volumes", may: []string{"cluster/model", "cluster/placement", "cluster/tier", "messages"}, outside: protoOnly},
+	{dir: "cluster/volumes", may: []string{"cluster/model", "cluster/placement", "cluster/tier", "messages"},
+		outside: protoOnly},
 	{dir: "cluster", may: []string{"cluster/model", "messages"}, outside: protoOnly},
 	{dir: "messages", may: []string{"cluster/model"}, outside: protoOnly},
 	{
@@ -57,7 +59,10 @@ var layers = []layer{
 	{dir: "actors/edge", may: append([]string{"internal/credit"}, allActors...), outside: anyModule},
 	{dir: "actors/master/mastertest", may: []string{"cluster/model", "messages", "actors/runtime"}, outside: anyModule},
 	{
-		dir: "actors/master/*", may: []string{"cluster", "messages", "store", "actors/runtime/.", "actors/master/propose", "actors/master/coordinator/volumes"},
+		dir: "actors/master/*", may: []string{
+			"cluster", "messages", "store", "actors/runtime/.", "actors/master/propose",
+			"actors/master/coordinator/volumes",
+		},
 		tests: []string{"actors/runtime", "actors/master/mastertest"}, outside: anyModule,
 	},
 	{
@@ -67,16 +72,24 @@ var layers = []layer{
 	{dir: "actors", may: allActors, outside: anyModule},
 	{dir: "httpapi/api"}, // clients of any kind import it
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
-	{dir: "httpapi", may: []string{"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning", "httpapi/api", "httpapi/multipart", "internal/credit", "internal/metrics", "internal/traces"}, outside: anyModule, never: frameless},
+	{dir: "httpapi", may: []string{
+		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
+		"httpapi/api", "httpapi/multipart", "internal/credit", "internal/metrics", "internal/traces",
+	}, outside: anyModule, never: frameless},
 	{
-		dir: "cmd", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency", "internal/metrics", "internal/traces", "cmd"},
+		dir: "cmd", may: []string{
+			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency",
+			"internal/metrics", "internal/traces", "cmd",
+		},
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
 	{dir: "deploy/packages", outside: anyModule},
 	{dir: "deploy/helm/test", outside: anyModule},
 	{dir: "bench/master", may: allActors, outside: anyModule}, // it runs the master's actors in simulation
-	{dir: "bench", may: []string{"bench", "internal/version", "internal/latency", "internal/procs"}, outside: anyModule, never: frameless},
-	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"}, outside: anyModule},
+	{dir: "bench", may: []string{"bench", "internal/version", "internal/latency", "internal/procs"}, outside: anyModule,
+		never: frameless},
+	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
+		outside: anyModule},
 	{dir: "internal/version"},
 	{dir: "internal/apidoc", may: []string{"cluster/settings", "messages"}, outside: protoOnly},
 	{dir: "internal", outside: anyModule, never: frameless},
@@ -115,7 +128,8 @@ func checkImports(t *Tree) []Violation {
 			}
 			found = append(found, Violation{
 				Path: f.path, Line: 1,
-				Text: "the package has no row in the import table; put the code into a layer of ARCHITECTURE.md, or add a row to internal/tidy/imports.go",
+				Text: "the package has no row in the import table; put the code into a layer of ARCHITECTURE.md, " +
+					"or add a row to internal/tidy/imports.go",
 			})
 			continue
 		}
@@ -158,7 +172,8 @@ func (t *Tree) judgeImport(f *file, l layer, target string) string {
 		}
 		return f.dir + " may import a sibling only when its doc.go names it: write there why it needs " + inner
 	}
-	return f.dir + " may not import " + inner + " (ARCHITECTURE.md); pass what it needs as a value or a message, or declare a small interface here"
+	return f.dir + " may not import " + inner +
+		" (ARCHITECTURE.md); pass what it needs as a value or a message, or declare a small interface here"
 }
 
 // isComposition names the packages that may see every actor.
@@ -185,5 +200,6 @@ func judgeOutside(f *file, l layer, target string) string {
 			return ""
 		}
 	}
-	return l.dir + " may not import " + target + ": this layer stands on the standard library and what internal/tidy/imports.go lists"
+	return l.dir + " may not import " + target +
+		": this layer stands on the standard library and what internal/tidy/imports.go lists"
 }

@@ -19,7 +19,8 @@ func checkFileLengths(t *Tree) []Violation {
 		if !f.generated && !f.test && f.lines > maxFileLines {
 			found = append(found, Violation{
 				Path: f.path, Line: 1,
-				Text: fmt.Sprintf("%d lines, at most %d; a file holds one idea, split it by theme", f.lines, maxFileLines),
+				Text: fmt.Sprintf("%d lines, at most %d; a file holds one idea, split it by theme", f.lines,
+					maxFileLines),
 			})
 		}
 	}
@@ -49,7 +50,8 @@ func checkFunctionLengths(t *Tree) []Violation {
 			if lines > limit {
 				found = append(found, Violation{
 					Path: f.path, Line: t.line(fn.Pos()),
-					Text: fmt.Sprintf("%s has %d lines, at most %d; name its steps as functions", fn.Name.Name, lines, limit),
+					Text: fmt.Sprintf("%s has %d lines, at most %d; name its steps as functions", fn.Name.Name,
+						lines, limit),
 				})
 			}
 		}

@@ -9,7 +9,8 @@ import (
 )
 
 // sends are the calls whose order another actor, the disk or the log can see.
-const sends = "Send Request RequestWithCustomSender Reply Respond Forward Spawn SpawnNamed SpawnRoot Stop Watch Offload After Propose Append"
+const sends = "Send Request RequestWithCustomSender Reply Respond Forward Spawn SpawnNamed SpawnRoot Stop Watch " +
+	"Offload After Propose Append"
 
 // checkMapOrder keeps random map order from becoming visible. It reports a range over a map whose body sends (itself or
 // through functions of its package) or collects into a slice, in a function that sorts nothing.
@@ -70,9 +71,14 @@ func (y *typed) check(dir string, info *types.Info) (*types.Package, []*file) {
 
 // mapOrder judges every function of a package.
 func (y *typed) mapOrder(dir string) []Violation {
-	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue), Uses: make(map[*ast.Ident]types.Object), Defs: make(map[*ast.Ident]types.Object)}
+	info := &types.Info{
+		Types: make(map[ast.Expr]types.TypeAndValue), Uses: make(map[*ast.Ident]types.Object),
+		Defs: make(map[*ast.Ident]types.Object),
+	}
 	_, files := y.check(dir, info)
-	j := &orderJudge{tree: y.tree, info: info, bodies: make(map[types.Object]*ast.FuncDecl), sending: make(map[*ast.FuncDecl]bool)}
+	j := &orderJudge{
+		tree: y.tree, info: info, bodies: make(map[types.Object]*ast.FuncDecl), sending: make(map[*ast.FuncDecl]bool),
+	}
 	for _, f := range files {
 		for _, d := range f.ast.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && fn.Body != nil {

@@ -27,13 +27,15 @@ func TestMapOrder_MustNotReachTheOutside(t *testing.T) {
 	for _, c := range []struct{ name, imports, code, want string }{
 		{"sends in the loop", "", "for k := range a.m { a.ctx.Send(k) }", path + ":8: map-order"},
 		{"sends through functions of the package", "", "for k := range a.m { a.tell(k) }", path + ":8: map-order"},
-		{"sends from a local map", "", "m := map[string]int{}; for k := range m { a.ctx.Send(k) }", path + ":8: map-order"},
+		{"sends from a local map", "", "m := map[string]int{}; for k := range m { a.ctx.Send(k) }",
+			path + ":8: map-order"},
 		{"sends over maps.Keys", "maps", "for k := range maps.Keys(a.m) { a.ctx.Send(k) }", path + ":9: map-order"},
 		{"stops actors", "", "for k := range a.m { a.ctx.Stop(k) }", path + ":8: map-order"},
 		{"collects for later", "", "for k := range a.m { keys = append(keys, k) }", path + ":8: map-order"},
 		{"collects into a field", "", "for k := range a.m { a.s = append(a.s, k) }", path + ":8: map-order"},
 		{"collects and sorts", "slices", "for k := range a.m { keys = append(keys, k) }; slices.Sort(keys)", ""},
-		{"ranges over sorted keys", "maps slices", "for _, k := range slices.Sorted(maps.Keys(a.m)) { a.ctx.Send(k) }", ""},
+		{"ranges over sorted keys", "maps slices",
+			"for _, k := range slices.Sorted(maps.Keys(a.m)) { a.ctx.Send(k) }", ""},
 		{"ranges over a slice", "", "for _, k := range a.s { a.ctx.Send(k) }", ""},
 		{"only counts", "", "n := 0; for range a.m { n++ }; _ = n", ""},
 		{"stops timers, compares times", "", "for range a.m { a.ctx.Stop(); a.ctx.After(1) }", ""},
@@ -47,8 +49,9 @@ func TestMapOrder_MustNotReachTheOutside(t *testing.T) {
 
 func TestMapOrder_KnowsMapsOfOtherPackages(t *testing.T) {
 	assertFinds(t, sources{
-		"messages/a.go":      "package x\ntype Row struct { Meta map[string]string }\n",
-		"actors/worker/a.go": "package x\nimport x2 \"tiercel/messages\"\nfunc f(r *x2.Row, ctx any) {\n\tfor k := range r.Meta {\n\t\tctx.Send(k)\n\t}\n}\n",
+		"messages/a.go": "package x\ntype Row struct { Meta map[string]string }\n",
+		"actors/worker/a.go": "package x\nimport x2 \"tiercel/messages\"\nfunc f(r *x2.Row, ctx any) {\n" +
+			"\tfor k := range r.Meta {\n\t\tctx.Send(k)\n\t}\n}\n",
 	}, "actors/worker/a.go:4: map-order")
 }
 

@@ -38,6 +38,7 @@ var rules = []rule{
 	{"print", checkPrints},
 	{"file-length", checkFileLengths},
 	{"function-length", checkFunctionLengths},
+	{"width", checkWidths},
 	{"doc", checkDocs},
 	{"marker", checkMarkers},
 	{"skip", checkSkips},

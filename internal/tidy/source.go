@@ -18,10 +18,11 @@ const module = "tiercel"
 
 // Tree is the parsed source of the module.
 type Tree struct {
-	fset     *token.FileSet
-	files    []*file          // sorted by path
-	packages map[string][]int // directory -> indexes into files
-	protos   map[string]string
+	fset      *token.FileSet
+	files     []*file          // sorted by path
+	packages  map[string][]int // directory -> indexes into files
+	protos    map[string]string
+	documents map[string]string // Markdown by path
 }
 
 // file is one parsed Go file. Paths are slash-separated and relative to the root.
@@ -31,6 +32,7 @@ type file struct {
 	test      bool
 	generated bool
 	lines     int
+	text      string
 	ast       *ast.File
 	imports   map[string]string // name in this file -> import path
 }
@@ -44,12 +46,13 @@ func Load(root string) (*Tree, error) {
 			return err
 		}
 		if entry.IsDir() {
-			if base := entry.Name(); name != root && (base == "testdata" || base[0] == '.' || base[0] == '_') {
+			if base := entry.Name(); name != root &&
+				(base == "testdata" || base == "node_modules" || base == "bin" || base[0] == '.' || base[0] == '_') {
 				return filepath.SkipDir
 			}
 			return nil
 		}
-		if ext := filepath.Ext(name); ext != ".go" && ext != ".proto" {
+		if ext := filepath.Ext(name); ext != ".go" && ext != ".proto" && ext != ".md" {
 			return nil
 		}
 		text, err := os.ReadFile(name)
@@ -72,6 +75,7 @@ func Load(root string) (*Tree, error) {
 // parse makes a Tree of source texts by path.
 func parse(texts map[string]string) (*Tree, error) {
 	t := &Tree{fset: token.NewFileSet(), packages: make(map[string][]int), protos: make(map[string]string)}
+	t.documents = make(map[string]string)
 	names := make([]string, 0, len(texts))
 	for name := range texts {
 		names = append(names, name)
@@ -82,12 +86,16 @@ func parse(texts map[string]string) (*Tree, error) {
 			t.protos[name] = texts[name]
 			continue
 		}
+		if path.Ext(name) == ".md" {
+			t.documents[name] = texts[name]
+			continue
+		}
 		parsed, err := parser.ParseFile(t.fset, name, texts[name], parser.ParseComments)
 		if err != nil {
 			return nil, fmt.Errorf("parse %s: %w", name, err)
 		}
 		f := &file{
-			path: name, dir: path.Dir(name), ast: parsed,
+			path: name, dir: path.Dir(name), ast: parsed, text: texts[name],
 			test:      strings.HasSuffix(name, "_test.go"),
 			generated: ast.IsGenerated(parsed),
 			lines:     strings.Count(strings.TrimSuffix(texts[name], "\n"), "\n") + 1,

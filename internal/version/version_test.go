@@ -28,7 +28,8 @@ func TestInfo_SaysWhatTheBuildRecorded(t *testing.T) {
 			build("vcs.revision", "0123456789abcdef", "vcs.modified", "false", "GOOS", "linux", "GOARCH", "arm64"),
 			"1.2.3 (commit 0123456789ab, go1.99, linux/arm64)",
 		},
-		{"a changed checkout", build("vcs.revision", "0123", "vcs.modified", "true"), "1.2.3 (commit 0123, modified, go1.99)"},
+		{"a changed checkout", build("vcs.revision", "0123", "vcs.modified", "true"),
+			"1.2.3 (commit 0123, modified, go1.99)"},
 	} {
 		t.Run(c.name, func(t *testing.T) { assert.Equal(t, c.want, describe("1.2.3", c.build).String()) })
 	}

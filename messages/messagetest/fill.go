@@ -17,7 +17,8 @@ func Fill(m protoreflect.Message, text string, number uint64, depth int) {
 		switch {
 		case f.ContainingOneof() != nil && m.WhichOneof(f.ContainingOneof()) != nil:
 		case f.IsMap():
-			m.Mutable(f).Map().Set(scalar(f.MapKey(), text, number).MapKey(), element(f.MapValue(), m.Mutable(f).Map().NewValue, text, number, depth))
+			m.Mutable(f).Map().Set(scalar(f.MapKey(), text, number).MapKey(),
+				element(f.MapValue(), m.Mutable(f).Map().NewValue, text, number, depth))
 		case f.IsList():
 			list := m.Mutable(f).List()
 			list.Append(element(f, list.NewElement, text, number, depth))
@@ -28,7 +29,9 @@ func Fill(m protoreflect.Message, text string, number uint64, depth int) {
 	}
 }
 
-func element(f protoreflect.FieldDescriptor, fresh func() protoreflect.Value, text string, number uint64, depth int) protoreflect.Value {
+func element(
+	f protoreflect.FieldDescriptor, fresh func() protoreflect.Value, text string, number uint64, depth int,
+) protoreflect.Value {
 	if f.Message() == nil {
 		return scalar(f, text, number)
 	}

@@ -72,7 +72,8 @@ func openDir(fsys vfs.FS, random io.Reader, joins bool, judge func(NodeFile) err
 		return nil, inUse(fsys, op)
 	}
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, "LOCK cannot be taken; make the data directory writable for this user", err)
+		return nil, files.Error(model.CodeUnavailable,
+			op, "LOCK cannot be taken; make the data directory writable for this user", err)
 	}
 	d := &Dir{FS: fsys, lock: lock}
 	if err := d.prepare(random, joins, judge); err != nil {
@@ -87,7 +88,9 @@ func inUse(fsys vfs.FS, op string) error {
 	if who == "" {
 		who = "another process"
 	}
-	return model.Errorf(model.CodeUnavailable, op, "the data directory is in use by %s, which holds its LOCK; stop that process first, or name another directory", who)
+	return model.Errorf(model.CodeUnavailable, op,
+		"the data directory is in use by %s, which holds its LOCK; stop that process first, or name another directory",
+		who)
 }
 
 // prepare checks the directory, creates its layout and counts the start. It changes nothing if a check fails.
@@ -147,12 +150,15 @@ func checkVersion(fsys vfs.FS) (fresh bool, err error) {
 		return false, nil
 	case err == nil:
 		return false, model.Errorf(model.CodeInvalidArgument, op,
-			"VERSION says format %q; this program reads format %q: use the program that wrote it, or choose another directory with --data-dir",
+			"VERSION says format %q; this program reads format %q: use the program that wrote it, "+
+				"or choose another directory with --data-dir",
 			strings.TrimSpace(string(text)), strings.TrimSpace(formatVersion))
 	case errors.Is(err, vfs.ErrTooLong):
-		return false, model.Errorf(model.CodeInvalidArgument, op, "VERSION is not a format version; choose another directory with --data-dir")
+		return false, model.Errorf(model.CodeInvalidArgument, op,
+			"VERSION is not a format version; choose another directory with --data-dir")
 	case !errors.Is(err, fs.ErrNotExist):
-		return false, files.Error(model.CodeUnavailable, op, "VERSION cannot be read; check the permissions of the data directory", err)
+		return false, files.Error(model.CodeUnavailable,
+			op, "VERSION cannot be read; check the permissions of the data directory", err)
 	}
 	names, err := fsys.List(".")
 	if err != nil {
@@ -162,7 +168,8 @@ func checkVersion(fsys vfs.FS) (fresh bool, err error) {
 		switch name {
 		case nodeFile, files.LogDir + "/", files.VolumesDir + "/", files.SnapshotsDir + "/", files.QuarantineDir + "/":
 			return false, model.Errorf(model.CodeCorrupt, op,
-				"VERSION is missing but %s is there; if the data is of format %s, write that number into VERSION, else restore the directory",
+				"VERSION is missing but %s is there; if the data is of format %s, write that number into VERSION, "+
+					"else restore the directory",
 				name, strings.TrimSpace(formatVersion))
 		}
 	}
@@ -199,7 +206,8 @@ func checkEmpty(fsys vfs.FS, names []string) error {
 		more = fmt.Sprintf(" and %d more", n)
 	}
 	return model.Errorf(model.CodeConflict, op,
-		"this is no data directory of a node, and it is not empty: it holds %s%s; nothing was changed. Name an empty or a new directory with --data-dir",
+		"this is no data directory of a node, and it is not empty: it holds %s%s; nothing was changed. "+
+			"Name an empty or a new directory with --data-dir",
 		strings.Join(strange[:min(shown, len(strange))], ", "), more)
 }
 

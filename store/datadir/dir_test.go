@@ -47,7 +47,9 @@ func TestDataDir_IsLaidOutAsTheContractSays(t *testing.T) {
 		require.NoError(t, err)
 		names, err := fsys.List(".")
 		require.NoError(t, err)
-		assert.Equal(t, []string{"LOCK", "VERSION", "log/", "node.yaml", "quarantine/", "snapshots/", "tmp/", "volumes/"}, names)
+		assert.Equal(t, []string{
+			"LOCK", "VERSION", "log/", "node.yaml", "quarantine/", "snapshots/", "tmp/", "volumes/",
+		}, names)
 		names, err = fsys.List("volumes")
 		require.NoError(t, err)
 		assert.Equal(t, []string{"t1/", "t2/", "t3/"}, names)
@@ -147,7 +149,8 @@ func TestDataDir_ADirectoryOfSomebodyElseIsRefusedAndNothingInItIsTouched(t *tes
 		{"a file", []string{"notes.txt"}, []string{"notes.txt", "--data-dir"}},
 		{"somebody's tmp", []string{"tmp/thesis.txt"}, []string{"tmp/thesis.txt", "nothing was changed"}},
 		{"a directory below tmp", []string{"tmp/work/"}, []string{"tmp/work"}},
-		{"a root directory", []string{"bin/", "boot/", "dev/", "etc/", "home/", "lib/", "tmp/x"}, []string{"bin/, boot/, dev/, etc/, home/ and 2 more"}},
+		{"a root directory", []string{"bin/", "boot/", "dev/", "etc/", "home/", "lib/", "tmp/x"},
+			[]string{"bin/, boot/, dev/, etc/, home/ and 2 more"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
@@ -245,7 +248,8 @@ func TestDataDir_SurvivesACrashAnywhere(t *testing.T) {
 				}
 				a.saved = int(d.node.HighestEpoch.Term)
 				if a.saved == 1 {
-					if f, err := fsys.Create("volumes/t1/1.vol"); err != nil || f.Sync() != nil || fsys.SyncDir("volumes/t1") != nil {
+					if f, err := fsys.Create("volumes/t1/1.vol"); err != nil || f.Sync() != nil ||
+						fsys.SyncDir("volumes/t1") != nil {
 						return a
 					}
 				}

@@ -37,7 +37,8 @@ func lived(t *testing.T, fsys vfs.FS, change func(*NodeFile)) {
 	w, _, err := wal.Open(fsys, wal.Options{})
 	require.NoError(t, err)
 	require.NoError(t, w.Reset(7, 1))
-	require.NoError(t, w.Append(&wal.HardState{Term: 1, Commit: 8}, []wal.Entry{{Index: 8, Term: 1, Data: []byte("x")}}, true))
+	require.NoError(t,
+		w.Append(&wal.HardState{Term: 1, Commit: 8}, []wal.Entry{{Index: 8, Term: 1, Data: []byte("x")}}, true))
 	require.NoError(t, w.Close())
 	require.NoError(t, files.Replace(fsys, "volumes/t1/4.vol", []byte("content")))
 	require.NoError(t, d.UpdateNode(change))
@@ -97,13 +98,20 @@ func TestOpenToStart_ALostLogIsRefusedEveryTimeAndTheDirectoryStaysAsItIs(t *tes
 		says   string
 	}{
 		{"the segments", held, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "log") }, "log/ is empty"},
-		{"the segments of one that joined", joined, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "log") }, "log/ is empty"},
+		{"the segments of one that joined", joined, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "log") },
+			"log/ is empty"},
 		{"the directory of the log", held, func(t *testing.T, fsys vfs.FS) { gone(t, fsys, "log") }, "log/ is empty"},
 		{"the snapshots", held, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "snapshots") }, "snapshots/ is empty"},
-		{"the snapshots of one that joined", joined, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "snapshots") }, "snapshots/ is empty"},
-		{"the directory of the snapshots", joined, func(t *testing.T, fsys vfs.FS) { gone(t, fsys, "snapshots") }, "snapshots/ is empty"},
+		{"the snapshots of one that joined", joined, func(t *testing.T, fsys vfs.FS) {
+			empty(t, fsys, "snapshots")
+		}, "snapshots/ is empty"},
+		{"the directory of the snapshots", joined, func(t *testing.T, fsys vfs.FS) {
+			gone(t, fsys, "snapshots")
+		}, "snapshots/ is empty"},
 		{"both", held, func(t *testing.T, fsys vfs.FS) { gone(t, fsys, "log", "snapshots") }, "log/ is empty"},
-		{"both, of one that joined", joined, func(t *testing.T, fsys vfs.FS) { gone(t, fsys, "log", "snapshots") }, "log/ is empty"},
+		{"both, of one that joined", joined, func(t *testing.T, fsys vfs.FS) {
+			gone(t, fsys, "log", "snapshots")
+		}, "log/ is empty"},
 		{"the log, and an empty one was begun", held, func(t *testing.T, fsys vfs.FS) {
 			gone(t, fsys, "log", "snapshots")
 			w, _, err := wal.Open(fsys, wal.Options{})
@@ -112,9 +120,13 @@ func TestOpenToStart_ALostLogIsRefusedEveryTimeAndTheDirectoryStaysAsItIs(t *tes
 			require.NoError(t, fsys.MkdirAll("snapshots"))
 			require.NoError(t, smallSnapshot(fsys, snapshot.FirstIndex))
 		}, "log/ is empty"},
-		{"the log of a founder", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "log") }, "snapshots/ has more"},
-		{"the snapshots of a founder", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "snapshots") }, "snapshots/ is empty but log/ is not"},
-		{"both, of a founder", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "snapshots", "log") }, "snapshots/ is empty but volumes/t1/ is not"},
+		{"the log of a founder", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "log") },
+			"snapshots/ has more"},
+		{"the snapshots of a founder", before, func(t *testing.T, fsys vfs.FS) {
+			empty(t, fsys, "snapshots")
+		}, "snapshots/ is empty but log/ is not"},
+		{"both, of a founder", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "snapshots", "log") },
+			"snapshots/ is empty but volumes/t1/ is not"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
@@ -197,7 +209,8 @@ func TestOpenWAL_ReadOnlyReadsEverythingAndChangesNothing(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, w.Reset(3, 1))
 		for n := range uint64(20) {
-			require.NoError(t, w.Append(&wal.HardState{Term: 1, Commit: n}, []wal.Entry{{Index: 4 + n, Term: 1, Data: storetest.Body(int(n), 50)}}, true))
+			require.NoError(t, w.Append(&wal.HardState{Term: 1, Commit: n},
+				[]wal.Entry{{Index: 4 + n, Term: 1, Data: storetest.Body(int(n), 50)}}, true))
 		}
 		require.NoError(t, w.Close())
 		names, err = fsys.List("log")

@@ -40,28 +40,30 @@ type NodeFile struct {
 	HighestEpoch model.Epoch // the worker refuses orders of older epochs
 	// Joined is true if the node was created to join a cluster. Only 'tiercel init' can make it a founder.
 	Joined bool
-	// Peers has addresses (host:port) at which other nodes were heard last. The next start tries them; they may be out of
-	// date.
+	// Peers has addresses (host:port) at which other nodes were heard last. The next start tries them; they may be out
+	// of date.
 	Peers []string
 	// Fork and TakenOverAt are set by a take-over. For log entries up to that index this node counts as the only voter.
 	Fork        string
 	TakenOverAt uint64
 	// Superseded has the Raft ids of the members that the take-over left behind.
 	Superseded []uint64
-	// HeldLog is true if this node was a member of the log. If its log is lost, it must not vote under its Raft id again.
+	// HeldLog is true if this node was a member of the log. If its log is lost, it must not vote under its Raft id
+	// again.
 	HeldLog bool
 	// SupersededBy is the higher generation that this node has met, or 0. The node must not start again with its log.
 	SupersededBy uint64
 	// StaleAt is set when this directory was refused as a copy or an old backup, because its node had been started more
 	// often elsewhere: it is that number of starts. Later starts of this directory do not make it newer.
 	StaleAt uint64
-	// RestoredDisk says how other nodes noticed that this disk was restored from an older state, or is "". The log may lack
-	// entries that this node had confirmed, so it is given up as soon as the other voters are enough.
+	// RestoredDisk says how other nodes noticed that this disk was restored from an older state, or is "". The log may
+	// lack entries that this node had confirmed, so it is given up as soon as the other voters are enough.
 	RestoredDisk string
-	// GaveUpLog says why this node must not take part in the log under its Raft id any more, or is "". The next start sets
-	// the log aside and draws a new id.
+	// GaveUpLog says why this node must not take part in the log under its Raft id any more, or is "". The next start
+	// sets the log aside and draws a new id.
 	GaveUpLog string
-	// ReplacedFrom is the first entry that was committed in the log that was given up and is not in the cluster's log, or 0.
+	// ReplacedFrom is the first entry that was committed in the log that was given up and is not in the cluster's log,
+	// or 0.
 	ReplacedFrom uint64
 }
 
@@ -121,7 +123,8 @@ func (n NodeFile) encode() ([]byte, error) {
 	body, err := yaml.Marshal(nodeYAML{
 		NodeID: string(n.NodeID), ClusterID: string(n.ClusterID), RaftID: n.RaftID, Generation: n.Generation,
 		Incarnation: n.Incarnation, HighestEpoch: epochYAML(n.HighestEpoch), Joined: n.Joined, Peers: n.Peers,
-		Fork: n.Fork, TakenOverAt: n.TakenOverAt, Superseded: n.Superseded, HeldLog: n.HeldLog, SupersededBy: n.SupersededBy, StaleAt: n.StaleAt,
+		Fork: n.Fork, TakenOverAt: n.TakenOverAt, Superseded: n.Superseded, HeldLog: n.HeldLog,
+		SupersededBy: n.SupersededBy, StaleAt: n.StaleAt,
 		RestoredDisk: n.RestoredDisk, GaveUpLog: n.GaveUpLog, ReplacedFrom: n.ReplacedFrom, Checksum: n.checksum(),
 	})
 	return append([]byte(nodeFileTitle), body...), err
@@ -192,7 +195,9 @@ func newNodeFile(random io.Reader, joins bool) (NodeFile, error) {
 		if id == 0 {
 			continue
 		}
-		n := NodeFile{NodeID: model.NodeID("n-" + hex.EncodeToString(raw[:8])), RaftID: id, Generation: 1, Joined: joins}
+		n := NodeFile{
+			NodeID: model.NodeID("n-" + hex.EncodeToString(raw[:8])), RaftID: id, Generation: 1, Joined: joins,
+		}
 		if !joins {
 			n.ClusterID = model.ClusterID("c-" + hex.EncodeToString(raw[8:16]))
 		}
@@ -212,13 +217,15 @@ func (d *Dir) readNode(random io.Reader, joins bool) error {
 		}
 		if held != "" {
 			return model.Errorf(model.CodeCorrupt, op,
-				"node.yaml is missing but %s is there; restore node.yaml from a backup (without it this would be another node)", held)
+				"node.yaml is missing but %s is there; restore node.yaml from a backup (without it this would be "+
+					"another node)", held)
 		}
 		if d.node, err = newNodeFile(random, joins); err != nil {
 			return files.Error(model.CodeUnavailable, op, "no random numbers for the node's identity", err)
 		}
 	case errors.Is(err, vfs.ErrTooLong):
-		return model.Errorf(model.CodeCorrupt, op, "node.yaml is damaged: it has more than %d bytes; restore it from a backup", maxNodeFile)
+		return model.Errorf(model.CodeCorrupt, op,
+			"node.yaml is damaged: it has more than %d bytes; restore it from a backup", maxNodeFile)
 	case err != nil:
 		return files.Error(model.CodeUnavailable, op, "node.yaml cannot be read", err)
 	default:

@@ -18,11 +18,15 @@ func (d *Dir) setAside(random io.Reader) error {
 	const op = "set superseded data aside"
 	old := d.node
 	target := path.Join(files.QuarantineDir, fmt.Sprintf("superseded-%d-%016x", old.SupersededBy, old.RaftID))
-	text := fmt.Sprintf("%s was at generation %d of cluster %s, and met generation %d, which was there without it: taken over,\n"+
-		"recovered or restored. Then it was started with --join, as a new node.\n"+
-		"What is here is the log, the snapshots and the volumes of %s as they were; they may hold writes that the\n"+
-		"new generation does not have. Nothing here is used or deleted. Of a cluster that was recovered or restored,\n"+
-		"'tiercel recover --worker' before that start would have kept the volumes in use; no command puts them back.\n",
+	text := fmt.Sprintf(
+		"%s was at generation %d of cluster %s, and met generation %d, which was there without it: taken over,\n"+
+			"recovered or restored. Then it was started with --join, as a new node.\n"+
+			"What is here is the log, the snapshots and the volumes of %s as they were; "+
+			"they may hold writes that the\n"+
+			"new generation does not have. Nothing here is used or deleted. "+
+			"Of a cluster that was recovered or restored,\n"+
+			"'tiercel recover --worker' before that start would have kept the volumes in use; "+
+			"no command puts them back.\n",
 		old.NodeID, old.Generation, old.ClusterID, old.SupersededBy, old.NodeID)
 	if err := d.moveAside(op, target, text, old, files.LogDir, files.SnapshotsDir, files.VolumesDir); err != nil {
 		return err
@@ -37,8 +41,8 @@ func (d *Dir) setAside(random io.Reader) error {
 	return err
 }
 
-// moveAside moves directories to target, with the reason and node.yaml. It writes these two first, so that no data is there
-// without them.
+// moveAside moves directories to target, with the reason and node.yaml. It writes these two first, so that no data is
+// there without them.
 func (d *Dir) moveAside(op, target, reason string, node NodeFile, dirs ...string) error {
 	body, err := node.encode()
 	if err != nil {
@@ -113,7 +117,8 @@ func (d *Dir) moveTree(from, to string) error {
 		}
 		move := d.FS.Rename
 		if _, err := d.FS.Stat(path.Join(to, name)); err == nil {
-			// After a power loss between the two syncs, the file has both names. Renaming it to itself would change nothing.
+			// After a power loss between the two syncs, the file has both names. Renaming it to itself would change
+			// nothing.
 			move = func(name, _ string) error { return d.FS.Remove(name) }
 		}
 		if err := move(path.Join(from, name), path.Join(to, name)); err != nil {

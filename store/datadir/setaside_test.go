@@ -66,7 +66,10 @@ func TestSetAside_KeepsEverythingAndMakesANewNode(t *testing.T) {
 		assert.Equal(t, old.NodeID, was.NodeID)
 		aside := d.SetAside()
 		require.NotNil(t, aside)
-		assert.Equal(t, Aside{Dir: old.asideDir(), Node: old.NodeID, Superseded: 7, Volumes: 2, Bytes: 2 * int64(len("content of volumes/t1/4.vol"))}, *aside)
+		assert.Equal(t, Aside{
+			Dir: old.asideDir(), Node: old.NodeID, Superseded: 7, Volumes: 2,
+			Bytes: 2 * int64(len("content of volumes/t1/4.vol")),
+		}, *aside)
 		require.NoError(t, d.Close())
 		again, err := Open(fsys, strings.NewReader(someRandom[30:]), true)
 		require.NoError(t, err)

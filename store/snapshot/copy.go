@@ -33,11 +33,13 @@ func ReadPiece(fsys vfs.FS, index, offset uint64, most int) (data []byte, total 
 		return nil, 0, files.Error(model.CodeUnavailable, op, name+" cannot be measured", err)
 	}
 	if offset > uint64(size) {
-		return nil, 0, model.Errorf(model.CodeInvalidArgument, op, "%s has %d bytes; there are none at %d", name, size, offset)
+		return nil, 0, model.Errorf(model.CodeInvalidArgument, op,
+			"%s has %d bytes; there are none at %d", name, size, offset)
 	}
 	data = make([]byte, min(uint64(most), uint64(size)-offset))
 	if _, err := f.ReadAt(data, int64(offset)); err != nil && !errors.Is(err, io.EOF) {
-		return nil, 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("%s cannot be read at byte %d", name, offset), err)
+		return nil, 0, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("%s cannot be read at byte %d", name, offset), err)
 	}
 	return data, uint64(size), nil
 }

@@ -67,7 +67,8 @@ func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) 
 	case errors.As(err, &callback):
 		return Meta{}, callback.error
 	case files.IsReadFailure(err):
-		return Meta{}, files.Error(model.CodeUnavailable, op, fmt.Sprintf("%s cannot be read at byte %d", name, r.offset), err)
+		return Meta{}, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("%s cannot be read at byte %d", name, r.offset), err)
 	case err == nil && index != anyIndex && meta.Index != index:
 		err = fmt.Errorf("it holds the state at %d", meta.Index)
 	}

@@ -123,7 +123,8 @@ func TestSnapshot_RefusesKeysOutOfOrder(t *testing.T) {
 	}
 	w, err := Create(vfs.NewMemFS(1), metaAt(1))
 	require.NoError(t, err)
-	storetest.AssertCode(t, model.CodeInvalidArgument, w.WriteChunk([]kv.Pair{{Key: "k", Value: strings.Repeat("x", MaxPairBytes)}}))
+	storetest.AssertCode(t, model.CodeInvalidArgument,
+		w.WriteChunk([]kv.Pair{{Key: "k", Value: strings.Repeat("x", MaxPairBytes)}}))
 }
 
 func TestSnapshot_EveryDamageIsNoticed(t *testing.T) {
@@ -152,7 +153,10 @@ func TestSnapshot_EveryDamageIsNoticed(t *testing.T) {
 	// Whole blocks missing, doubled or exchanged, each with its checksum right.
 	blocks := splitBlocks(whole)
 	require.Len(t, blocks, 5)
-	for _, order := range [][]int{{0, 1, 2, 4}, {0, 1, 1, 2, 3, 4}, {0, 2, 1, 3, 4}, {0, 1, 2, 3}, {1, 2, 3, 4}, {0, 1, 2, 3, 3}, {0, 0, 1, 2, 3, 4}} {
+	for _, order := range [][]int{
+		{0, 1, 2, 4}, {0, 1, 1, 2, 3, 4}, {0, 2, 1, 3, 4}, {0, 1, 2, 3}, {1, 2, 3, 4}, {0, 1, 2, 3, 3},
+		{0, 0, 1, 2, 3, 4},
+	} {
 		text := ""
 		for _, i := range order {
 			text += blocks[i]
@@ -275,7 +279,10 @@ func FuzzSnapshotDecoder(f *testing.F) {
 		f.Add([]byte(b)[blockHeader:])
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		r := reader{window: files.NewWindow(bytes.NewReader(p), int64(len(p))), hash: xxhash.New(), fn: func([]kv.Pair) error { return nil }}
+		r := reader{
+			window: files.NewWindow(bytes.NewReader(p), int64(len(p))), hash: xxhash.New(),
+			fn: func([]kv.Pair) error { return nil },
+		}
 		_, _ = r.read()
 		// And what stands behind the checksums.
 		if pairs, raw, err := unpackChunk(p, nil); err == nil {

@@ -37,10 +37,13 @@ type Writer struct {
 // Create begins the snapshot of the state that meta names.
 func Create(fsys vfs.FS, meta Meta) (*Writer, error) {
 	const op = "create snapshot"
-	w := &Writer{fs: fsys, index: meta.Index, tmp: path.Join(files.TmpDir, path.Base(fileName(meta.Index))), hash: xxhash.New()}
+	w := &Writer{
+		fs: fsys, index: meta.Index, tmp: path.Join(files.TmpDir, path.Base(fileName(meta.Index))), hash: xxhash.New(),
+	}
 	header := meta.encode()
 	if len(header) > maxHeader {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "the snapshot's description has %d bytes; at most %d are allowed", len(header), maxHeader)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"the snapshot's description has %d bytes; at most %d are allowed", len(header), maxHeader)
 	}
 	for _, dir := range []string{files.SnapshotsDir, files.TmpDir} {
 		if err := fsys.MkdirAll(dir); err != nil {
@@ -59,7 +62,8 @@ func Create(fsys vfs.FS, meta Meta) (*Writer, error) {
 
 func (w *Writer) write(p []byte) error {
 	if _, err := w.file.WriteAt(p, w.offset); err != nil {
-		w.failed = files.Error(model.CodeUnavailable, "write snapshot", fmt.Sprintf("snapshot %d cannot be written", w.index), err)
+		w.failed = files.Error(model.CodeUnavailable,
+			"write snapshot", fmt.Sprintf("snapshot %d cannot be written", w.index), err)
 		return w.failed
 	}
 	w.offset += int64(len(p))
@@ -79,7 +83,8 @@ func (w *Writer) WriteChunk(pairs []kv.Pair) error {
 		switch {
 		case len(p.Key)+len(p.Value) > MaxPairBytes:
 			w.failed = model.Errorf(model.CodeInvalidArgument, op,
-				"the pair of key %.64q has %d bytes; a snapshot takes at most %d", p.Key, len(p.Key)+len(p.Value), MaxPairBytes)
+				"the pair of key %.64q has %d bytes; a snapshot takes at most %d", p.Key,
+				len(p.Key)+len(p.Value), MaxPairBytes)
 			return w.failed
 		case w.pairs > 0 && p.Key <= w.last:
 			w.failed = model.Errorf(model.CodeInternal, op, "key %.64q comes after key %.64q", p.Key, w.last)
@@ -142,7 +147,8 @@ func (w *Writer) Finish() error {
 		err = w.fs.SyncDir(files.SnapshotsDir)
 	}
 	if err != nil {
-		w.failed = files.Error(model.CodeUnavailable, "write snapshot", fmt.Sprintf("snapshot %d cannot be made durable", w.index), err)
+		w.failed = files.Error(model.CodeUnavailable,
+			"write snapshot", fmt.Sprintf("snapshot %d cannot be made durable", w.index), err)
 	}
 	return w.failed
 }

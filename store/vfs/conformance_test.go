@@ -21,9 +21,15 @@ func TestFS_ErrorsAreTheSameOnEveryBackend(t *testing.T) {
 		want error
 	}{
 		{"open what is not there", func(f vfs.FS) error { _, err := f.Open("d/none"); return err }, fs.ErrNotExist},
-		{"open read-only what is not there", func(f vfs.FS) error { _, err := f.OpenReadOnly("d/none"); return err }, fs.ErrNotExist},
+		{"open read-only what is not there", func(f vfs.FS) error {
+			_, err := f.OpenReadOnly("d/none")
+			return err
+		}, fs.ErrNotExist},
 		{"create what is there", func(f vfs.FS) error { _, err := f.Create("d/file"); return err }, fs.ErrExist},
-		{"create in no directory", func(f vfs.FS) error { _, err := f.Create("none/file"); return err }, fs.ErrNotExist},
+		{"create in no directory", func(f vfs.FS) error {
+			_, err := f.Create("none/file")
+			return err
+		}, fs.ErrNotExist},
 		{"stat what is not there", func(f vfs.FS) error { _, err := f.Stat("none"); return err }, fs.ErrNotExist},
 		{"remove what is not there", func(f vfs.FS) error { return f.Remove("d/none") }, fs.ErrNotExist},
 		{"remove a directory in use", func(f vfs.FS) error { return f.Remove("d") }, syscall.ENOTEMPTY},
@@ -63,7 +69,8 @@ func TestFS_ReadsWhatWasWritten(t *testing.T) {
 
 		require.NoError(t, f.Truncate(5))
 		require.NoError(t, f.Truncate(7))
-		assert.Equal(t, "\x00\x00\x00he\x00\x00", storetest.Content(t, fsys, "file"), "what was cut off does not come back")
+		assert.Equal(t, "\x00\x00\x00he\x00\x00", storetest.Content(t, fsys, "file"),
+			"what was cut off does not come back")
 
 		p := make([]byte, 4)
 		n, err := f.ReadAt(p, 5)
@@ -172,7 +179,8 @@ func TestFaultFS_FailsByScript(t *testing.T) {
 	_, err = write("d/flip")
 	require.NoError(t, err)
 	assert.NotEqual(t, string(make([]byte, 100)), storetest.Content(t, fsys, "d/flip"))
-	assert.Equal(t, string(make([]byte, 100)), storetest.Content(t, fsys, "d/flip"), "the second reading is right again")
+	assert.Equal(t, string(make([]byte, 100)), storetest.Content(t, fsys, "d/flip"),
+		"the second reading is right again")
 	assert.Equal(t, 5, fsys.Hits())
 	fsys.Clear()
 	_, err = write("full")

@@ -31,7 +31,8 @@ func NewDirFS(root string) (*DirFS, error) {
 	const op = "open data directory"
 	abs, err := filepath.Abs(root)
 	if err != nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "the data directory %q cannot be resolved: %w", root, err)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"the data directory %q cannot be resolved: %w", root, err)
 	}
 	d := &DirFS{root: abs}
 	info, err := os.Stat(abs)

@@ -56,7 +56,9 @@ type memSyncFail struct {
 
 // NewMemFS makes an empty file system with its root directory.
 func NewMemFS(seed uint64) *MemFS {
-	m := &MemFS{random: rand.New(rand.NewPCG(seed, 0x7469657263656c)), locks: map[string]bool{}, dirs: map[string]*memDir{}}
+	m := &MemFS{
+		random: rand.New(rand.NewPCG(seed, 0x7469657263656c)), locks: map[string]bool{}, dirs: map[string]*memDir{},
+	}
 	m.dirs["."] = newMemDir()
 	return m
 }

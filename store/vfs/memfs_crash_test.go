@@ -122,7 +122,8 @@ func TestMemFS_APowerLossTearsWhatWasNotSynced(t *testing.T) {
 		}
 		return ""
 	})
-	assert.True(t, kept > 100 && dropped > 100 && torn > 100 && sizes > 10, "kept %d dropped %d torn %d sizes %d", kept, dropped, torn, sizes)
+	assert.True(t, kept > 100 && dropped > 100 && torn > 100 && sizes > 10,
+		"kept %d dropped %d torn %d sizes %d", kept, dropped, torn, sizes)
 }
 
 func TestMemFS_WhatAFailedSyncLostStaysLost(t *testing.T) {

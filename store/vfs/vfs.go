@@ -64,7 +64,8 @@ type File interface {
 }
 
 // ErrUnlinked means that an open file was deleted or replaced, or that its directory was moved or unmounted.
-var ErrUnlinked = errors.New("the file was deleted or replaced while it was in use, or its directory was moved or unmounted")
+var ErrUnlinked = errors.New(
+	"the file was deleted or replaced while it was in use, or its directory was moved or unmounted")
 
 // IsDiskFailure reports whether err indicates a broken disk, as opposed to a full disk, corrupt content or a missing
 // file.

@@ -12,9 +12,12 @@ import (
 // ReadAside is like ReadBody, but tries every local copy with the volume's id, including those in quarantine. The
 // checksum identifies the right record, and a mismatch marks no copy as suspect. It returns not_found if no copy has
 // the record.
-func (v *Store) ReadAside(id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64) ([]byte, error) {
+func (v *Store) ReadAside(
+	id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64,
+) ([]byte, error) {
 	const op = "read what was set aside"
-	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to || to > model.MaxExtentBytes {
+	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to ||
+		to > model.MaxExtentBytes {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "there is no such record of volume %d", id)
 	}
 	names, err := v.fs.List(files.QuarantineDir)
@@ -35,7 +38,10 @@ func (v *Store) ReadAside(id model.VolumeID, offset, recordBytes uint64, headerC
 		if err != nil {
 			continue // it is not there, or cannot be read
 		}
-		r := bodyReader{file: f, volume: id, offset: int64(offset), recordBytes: int(recordBytes), crc: headerCRC, from: int(from), to: int(to)}
+		r := bodyReader{
+			file: f, volume: id, offset: int64(offset), recordBytes: int(recordBytes), crc: headerCRC,
+			from: int(from), to: int(to),
+		}
 		body, err := r.read(nil)
 		_ = f.Close() // it was only read
 		if err == nil {

@@ -87,14 +87,16 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 		c.cause = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at)
 		return 0, true, nil
 	}
-	return 0, true, files.Error(model.CodeUnavailable, "check volume", fmt.Sprintf("volume %d cannot be read at byte %d", c.vol.id, c.at), err)
+	return 0, true, files.Error(model.CodeUnavailable,
+		"check volume", fmt.Sprintf("volume %d cannot be read at byte %d", c.vol.id, c.at), err)
 }
 
 // stepRecords verifies whole records until it has read at least most bytes or reaches the end.
 func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 	size, err := c.file.Size()
 	if err != nil {
-		return 0, true, files.Error(model.CodeUnavailable, "check volume", fmt.Sprintf("volume %d cannot be measured", c.vol.id), err)
+		return 0, true, files.Error(model.CodeUnavailable,
+			"check volume", fmt.Sprintf("volume %d cannot be measured", c.vol.id), err)
 	}
 	w, from := files.NewWindow(c.file, min(size, int64(c.end))), c.at
 	for c.at = max(c.at, DataStart); c.at < c.end && c.at-from < most; {
@@ -106,7 +108,8 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 		case errors.Is(err, syscall.EIO):
 			c.cause = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at)
 		case err != nil:
-			return c.at - from, true, files.Error(model.CodeUnavailable, "check volume", fmt.Sprintf("volume %d cannot be read at byte %d", c.vol.id, c.at), err)
+			return c.at - from, true, files.Error(model.CodeUnavailable,
+				"check volume", fmt.Sprintf("volume %d cannot be read at byte %d", c.vol.id, c.at), err)
 		}
 		if c.cause != "" {
 			return c.at - from, true, nil
@@ -142,7 +145,8 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 	c.vol.work.Lock()
 	defer c.vol.work.Unlock()
 	now := c.vol.meta
-	if c.vol.gone || now.replicaGen != c.meta.replicaGen || now.generation != c.meta.generation || now.sealedEnd != c.meta.sealedEnd {
+	if c.vol.gone || now.replicaGen != c.meta.replicaGen || now.generation != c.meta.generation ||
+		now.sealedEnd != c.meta.sealedEnd {
 		return "", nil
 	}
 	return c.cause, c.remember()
@@ -158,7 +162,8 @@ func (c *Check) remember() error {
 		return nil
 	}
 	meta.damaged = c.cause != ""
-	return files.Error(model.CodeUnavailable, "check volume", fmt.Sprintf("the meta of volume %d cannot be written", c.vol.id), c.vol.saveMeta(c.volumes.fs, meta))
+	return files.Error(model.CodeUnavailable, "check volume",
+		fmt.Sprintf("the meta of volume %d cannot be written", c.vol.id), c.vol.saveMeta(c.volumes.fs, meta))
 }
 
 // maxSuspects limits the suspects kept between two calls of TakeSuspects.

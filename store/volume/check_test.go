@@ -20,8 +20,12 @@ func TestCheckCopy_FindsWhatIsNotAsItWasSealed(t *testing.T) {
 		want  string
 	}{
 		{"nothing", func(*vfs.MemFS) {}, ""},
-		{"a bit of a body", func(fsys *vfs.MemFS) { storetest.FlipBit(t, fsys, volName(1, 5), int64(s.placed[1].Offset)+900) }, "volume 5 is damaged at byte"},
-		{"a bit of the header", func(fsys *vfs.MemFS) { storetest.FlipBit(t, fsys, volName(1, 5), 3) }, "not those that were sealed"},
+		{"a bit of a body", func(fsys *vfs.MemFS) {
+			storetest.FlipBit(t, fsys, volName(1, 5), int64(s.placed[1].Offset)+900)
+		}, "volume 5 is damaged at byte"},
+		{"a bit of the header", func(fsys *vfs.MemFS) {
+			storetest.FlipBit(t, fsys, volName(1, 5), 3)
+		}, "not those that were sealed"},
 		{"the end", func(fsys *vfs.MemFS) { storetest.CutFile(t, fsys, volName(1, 5), 3) }, "the file ends before"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -57,7 +57,8 @@ func volumeScenario(fsys *vfs.MemFS) any {
 		}
 		return true
 	}
-	if !appendBatch(true, 100, 5000, 10) || !appendBatch(true, 70_000, 300) || !appendBatch(false, 900, 9000) || !appendBatch(true, 40) {
+	if !appendBatch(true, 100, 5000, 10) || !appendBatch(true, 70_000, 300) || !appendBatch(false, 900, 9000) ||
+		!appendBatch(true, 40) {
 		return a
 	}
 	cut := w.End()

@@ -147,17 +147,32 @@ func TestVolumes_DamageIsReportedAndStopsNobodyElse(t *testing.T) {
 		spoil func(t *testing.T, fsys vfs.FS)
 		says  string
 	}{
-		"meta with a flipped bit": {func(t *testing.T, fsys vfs.FS) { storetest.FlipBit(t, fsys, meta, 30) }, "does not match its checksum"},
-		"meta cut off":            {func(t *testing.T, fsys vfs.FS) { storetest.CutFile(t, fsys, meta, metaFileBytes-20) }, "20 bytes"},
+		"meta with a flipped bit": {func(t *testing.T, fsys vfs.FS) {
+			storetest.FlipBit(t, fsys, meta, 30)
+		}, "does not match its checksum"},
+		"meta cut off": {func(t *testing.T, fsys vfs.FS) {
+			storetest.CutFile(t, fsys, meta, metaFileBytes-20)
+		}, "20 bytes"},
 		"meta of another volume": {func(t *testing.T, fsys vfs.FS) {
 			require.NoError(t, fsys.Remove(meta))
 			storetest.Put(t, fsys, meta, storetest.Content(t, fsys, metaName(2, 2)))
 		}, "of volume 2"},
-		"header with a flipped bit":  {func(t *testing.T, fsys vfs.FS) { storetest.FlipBit(t, fsys, vol, 9) }, "not the header"},
-		"no meta":                    {func(t *testing.T, fsys vfs.FS) { require.NoError(t, fsys.Remove(meta)) }, "no .meta"},
-		"no vol":                     {func(t *testing.T, fsys vfs.FS) { require.NoError(t, fsys.Remove(vol)) }, "no .vol"},
-		"file below its watermark":   {func(t *testing.T, fsys vfs.FS) { storetest.CutFile(t, fsys, vol, 1) }, "were durable"},
-		"file shorter than a header": {func(t *testing.T, fsys vfs.FS) { f, _ := fsys.Open(vol); require.NoError(t, f.Truncate(5)) }, "not the header"},
+		"header with a flipped bit": {func(t *testing.T, fsys vfs.FS) {
+			storetest.FlipBit(t, fsys, vol, 9)
+		}, "not the header"},
+		"no meta": {func(t *testing.T, fsys vfs.FS) {
+			require.NoError(t, fsys.Remove(meta))
+		}, "no .meta"},
+		"no vol": {func(t *testing.T, fsys vfs.FS) {
+			require.NoError(t, fsys.Remove(vol))
+		}, "no .vol"},
+		"file below its watermark": {func(t *testing.T, fsys vfs.FS) {
+			storetest.CutFile(t, fsys, vol, 1)
+		}, "were durable"},
+		"file shorter than a header": {func(t *testing.T, fsys vfs.FS) {
+			f, _ := fsys.Open(vol)
+			require.NoError(t, f.Truncate(5))
+		}, "not the header"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

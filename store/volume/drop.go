@@ -25,10 +25,12 @@ func (v *Store) Drop(id model.VolumeID, replicaGen uint64) error {
 	defer v.opening.Unlock()
 	return v.leave(op, id, replicaGen, func(vol *volume) error {
 		if err := v.mark(vol.tier, id, extDrop); err != nil {
-			return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the copy of volume %d cannot be deleted; it is as it was", id), err)
+			return files.Error(model.CodeUnavailable,
+				op, fmt.Sprintf("the copy of volume %d cannot be deleted; it is as it was", id), err)
 		}
 		v.remove(vol)
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the files of volume %d cannot be deleted yet; drop it again", id), v.finishDrop(vol.tier, id))
+		return files.Error(model.CodeUnavailable, op,
+			fmt.Sprintf("the files of volume %d cannot be deleted yet; drop it again", id), v.finishDrop(vol.tier, id))
 	})
 }
 
@@ -69,7 +71,8 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 // holds the opening lock, so no other copy can replace it meanwhile.
 func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func(*volume) error) error {
 	if !v.Has(id) {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("what is left of volume %d cannot be removed", id), v.finishLeaving(id))
+		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("what is left of volume %d cannot be removed", id),
+			v.finishLeaving(id))
 	}
 	vol, err := v.locked(op, id)
 	if err != nil {
@@ -78,7 +81,9 @@ func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func
 	defer vol.work.Unlock()
 	switch {
 	case vol.meta.replicaGen != replicaGen:
-		return model.Errorf(model.CodeConflict, op, "the copy of volume %d here is of replica generation %d, not %d; it stays", id, vol.meta.replicaGen, replicaGen)
+		return model.Errorf(model.CodeConflict, op,
+			"the copy of volume %d here is of replica generation %d, not %d; it stays", id,
+			vol.meta.replicaGen, replicaGen)
 	case vol.writer != nil && !vol.meta.fenced:
 		return model.Errorf(model.CodeConflict, op, "the copy of volume %d takes appends; fence it first", id)
 	}
@@ -173,7 +178,8 @@ func (v *Store) prepareAside(tier model.Tier, id model.VolumeID, reason string) 
 	if err := v.fs.MkdirAll(dir); err != nil {
 		return err
 	}
-	text := fmt.Sprintf("the copy of volume %d of tier %d was set aside: %s\nNothing here is used or deleted.\n", id, tier, reason)
+	text := fmt.Sprintf("the copy of volume %d of tier %d was set aside: %s\nNothing here is used or deleted.\n",
+		id, tier, reason)
 	return files.Replace(v.fs, path.Join(dir, "reason.txt"), []byte(text))
 }
 

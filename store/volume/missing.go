@@ -19,7 +19,8 @@ import (
 func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 	if _, err := v.fs.Stat(files.VolumesDir); errors.Is(err, fs.ErrNotExist) {
 		return nil, files.Errorf(err, model.CodeUnavailable, "check volumes",
-			"the directory %s/ of the data directory is gone: it was deleted, moved or unmounted; put it back, then start this node again", files.VolumesDir)
+			"the directory %s/ of the data directory is gone: it was deleted, moved or unmounted; "+
+				"put it back, then start this node again", files.VolumesDir)
 	}
 	states := v.States()
 	first, _ := slices.BinarySearchFunc(states, v.lookedAt.Load(), func(s State, after uint64) int {
@@ -42,7 +43,8 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 func (v *Store) filesMissing(s *State) bool {
 	_, metaErr := v.fs.Stat(metaName(s.Tier, s.ID))
 	info, err := v.fs.Stat(volName(s.Tier, s.ID))
-	return errors.Is(metaErr, fs.ErrNotExist) || errors.Is(err, fs.ErrNotExist) || err == nil && uint64(info.Size) < s.Watermark
+	return errors.Is(metaErr, fs.ErrNotExist) || errors.Is(err, fs.ErrNotExist) ||
+		err == nil && uint64(info.Size) < s.Watermark
 }
 
 // RestoreFiles rewrites the missing files of a copy from a descriptor that is still open. If there is none, it marks
@@ -84,7 +86,8 @@ func (v *Store) restore(vol *volume) error {
 		size = uint64(info.Size)
 	}
 	vol.broken = size == 0
-	vol.publish(min(size, state.End), min(size, state.Watermark), fmt.Sprintf("its file was deleted or cut while this node used it, and could not be put back: %v", err))
+	vol.publish(min(size, state.End), min(size, state.Watermark),
+		fmt.Sprintf("its file was deleted or cut while this node used it, and could not be put back: %v", err))
 	return vol.brokenError(op)
 }
 
@@ -137,5 +140,6 @@ func (w *Writer) keep(end uint64) error {
 		return nil
 	}
 	w.poison(err)
-	return files.Error(model.CodeUnavailable, "append", fmt.Sprintf("the file of volume %d is gone and cannot be put back; it takes no more appends", w.volume.id), err)
+	return files.Error(model.CodeUnavailable, "append",
+		fmt.Sprintf("the file of volume %d is gone and cannot be put back; it takes no more appends", w.volume.id), err)
 }

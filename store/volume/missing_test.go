@@ -33,7 +33,9 @@ func replaceVol(t *testing.T, fsys vfs.FS, id model.VolumeID) {
 }
 
 func TestVolume_NothingIsAcknowledgedIntoAFileThatIsGone(t *testing.T) {
-	for name, change := range map[string]meddle{"deleted": deleteVol, "deleted with its meta": deleteBoth, "replaced": replaceVol} {
+	for name, change := range map[string]meddle{
+		"deleted": deleteVol, "deleted with its meta": deleteBoth, "replaced": replaceVol,
+	} {
 		for _, sync := range []bool{true, false} {
 			t.Run(name, func(t *testing.T) {
 				storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {

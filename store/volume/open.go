@@ -15,7 +15,8 @@ import (
 func (v *Store) Create(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*Writer, error) {
 	const op = "create volume"
 	if !tier.Valid() || id == 0 || generation == 0 {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "volume %d of tier %d and generation %d cannot be", id, tier, generation)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
 	}
 	v.opening.Lock()
 	defer v.opening.Unlock()
@@ -98,7 +99,8 @@ func (v *Store) Reopen(id model.VolumeID, generation, replicaGen, start uint64) 
 	}
 	if generation <= vol.meta.generation {
 		return nil, model.Errorf(model.CodeConflict, op,
-			"volume %d has generation %d on disk; a reopening needs a higher one than that, not %d", id, vol.meta.generation, generation)
+			"volume %d has generation %d on disk; a reopening needs a higher one than that, not %d", id,
+			vol.meta.generation, generation)
 	}
 	f, err := v.fs.Open(volName(vol.tier, id))
 	if err != nil {
@@ -118,10 +120,12 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be scanned", vol.id), err)
 	}
 	if start < DataStart || start > end {
-		return model.Errorf(model.CodeConflict, op, "volume %d is intact up to byte %d; it cannot go on at %d", vol.id, end, start)
+		return model.Errorf(model.CodeConflict, op,
+			"volume %d is intact up to byte %d; it cannot go on at %d", vol.id, end, start)
 	}
 	if err := vol.endWriter(); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the earlier writer of volume %d cannot be closed", vol.id), err)
+		return files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the earlier writer of volume %d cannot be closed", vol.id), err)
 	}
 	durable := min(vol.meta.watermark, start)
 	meta := vol.meta
@@ -129,11 +133,13 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 	meta.fenced, meta.sealed, meta.sealedEnd, meta.digest = false, false, 0, volumeMeta{}.digest
 	meta.received, meta.damaged = false, false
 	if err := vol.saveMeta(v.fs, meta); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the meta of volume %d cannot be written", vol.id), err)
+		return files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the meta of volume %d cannot be written", vol.id), err)
 	}
 	vol.publish(start, durable, "")
 	if err := f.Truncate(int64(start)); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be cut to %d bytes", vol.id, start), err)
+		return files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("volume %d cannot be cut to %d bytes", vol.id, start), err)
 	}
 	if err := harden(f, durable, start); err != nil {
 		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be made durable", vol.id), err)
@@ -202,7 +208,8 @@ func (v *Store) fence(vol *volume) (uint64, error) {
 	meta := vol.meta
 	meta.fenced, meta.watermark = true, max(meta.watermark, watermark)
 	if err := vol.saveMeta(v.fs, meta); err != nil {
-		return 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("the fence of volume %d cannot be written", vol.id), err)
+		return 0, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the fence of volume %d cannot be written", vol.id), err)
 	}
 	vol.publish(end, watermark, vol.snapshot().Damage)
 	return watermark, nil
@@ -254,5 +261,6 @@ func (v *volume) endWriter() error {
 
 func (v *volume) brokenError(op string) error {
 	return model.Errorf(model.CodeCorrupt, op,
-		"the copy of volume %d is damaged: %s; if the volume has another copy, a running cluster restores it from that", v.id, v.snapshot().Damage)
+		"the copy of volume %d is damaged: %s; if the volume has another copy, a running cluster restores it from that",
+		v.id, v.snapshot().Damage)
 }

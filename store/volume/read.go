@@ -27,9 +27,12 @@ var readBuffers = sync.Pool{New: func() any { return new([wholeRead]byte) }}
 // Errors: corrupt when the bytes are not that record's; unavailable when the
 // copy is missing or does not reach so far (it is behind); invalid_argument for
 // a range that the record does not have.
-func (v *Store) ReadBody(id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64, dst []byte) ([]byte, error) {
+func (v *Store) ReadBody(
+	id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64, dst []byte,
+) ([]byte, error) {
 	const op = "read"
-	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to || to > model.MaxExtentBytes {
+	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to ||
+		to > model.MaxExtentBytes {
 		return dst, model.Errorf(model.CodeInvalidArgument, op,
 			"bytes %d to %d of a record of %d bytes at %d of volume %d cannot be", from, to, recordBytes, offset, id)
 	}
@@ -41,7 +44,10 @@ func (v *Store) ReadBody(id model.VolumeID, offset, recordBytes uint64, headerCR
 	if err != nil {
 		return dst, vol.readError(offset, recordBytes, err)
 	}
-	r := bodyReader{file: h.file, volume: id, offset: int64(offset), recordBytes: int(recordBytes), crc: headerCRC, from: int(from), to: int(to)}
+	r := bodyReader{
+		file: h.file, volume: id, offset: int64(offset), recordBytes: int(recordBytes), crc: headerCRC,
+		from: int(from), to: int(to),
+	}
 	out, err := r.read(dst)
 	v.handles.release(h)
 	if err != nil {
@@ -67,7 +73,8 @@ func (v *Store) CheckRecord(id model.VolumeID, offset, recordBytes uint64, heade
 		return Record{}, err
 	}
 	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 {
-		return Record{}, model.Errorf(model.CodeInvalidArgument, op, "a record of %d bytes at %d of volume %d cannot be", recordBytes, offset, id)
+		return Record{}, model.Errorf(model.CodeInvalidArgument, op,
+			"a record of %d bytes at %d of volume %d cannot be", recordBytes, offset, id)
 	}
 	h, err := v.handles.take(vol)
 	if err != nil {
@@ -102,17 +109,23 @@ func (v *volume) readError(offset, recordBytes uint64, err error) error {
 	case errors.Is(err, errRange):
 		return model.Errorf(model.CodeInvalidArgument, op, "the record at byte %d of volume %d: %w", offset, v.id, err)
 	case errors.Is(err, fs.ErrNotExist):
-		return files.Errorf(err, model.CodeUnavailable, op, "the file of volume %d is missing; if the volume has another copy, a running cluster restores it from that", v.id)
+		return files.Errorf(err, model.CodeUnavailable, op,
+			"the file of volume %d is missing; if the volume has another copy, a running cluster restores it from that",
+			v.id)
 	case errors.Is(err, vfs.ErrCrashed):
 		return files.Errorf(err, model.CodeUnavailable, op, "volume %d cannot be read", v.id)
 	case behind:
 		return model.Errorf(model.CodeUnavailable, op,
-			"volume %d is behind: the record at byte %d ends at %d, the copy at %d", v.id, offset, offset+recordBytes, end).
+			"volume %d is behind: the record at byte %d ends at %d, the copy at %d", v.id, offset,
+			offset+recordBytes, end).
 			With(model.DetailReason, model.ReasonBehind)
 	case isMismatch(err) || errors.Is(err, syscall.EIO):
-		return files.Errorf(err, model.CodeCorrupt, op, "the record at byte %d of volume %d is damaged; if the volume has another copy, it is read and restored from that", offset, v.id)
+		return files.Errorf(err, model.CodeCorrupt, op,
+			"the record at byte %d of volume %d is damaged; if the volume has another copy, it is read and restored "+
+				"from that", offset, v.id)
 	}
-	return files.Errorf(err, model.CodeUnavailable, op, "the record at byte %d of volume %d cannot be read", offset, v.id)
+	return files.Errorf(err, model.CodeUnavailable, op,
+		"the record at byte %d of volume %d cannot be read", offset, v.id)
 }
 
 func isMismatch(err error) bool {

@@ -18,7 +18,8 @@ import (
 func (v *Store) Receive(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) error {
 	const op = "receive volume"
 	if !tier.Valid() || id == 0 || generation == 0 {
-		return model.Errorf(model.CodeInvalidArgument, op, "volume %d of tier %d and generation %d cannot be", id, tier, generation)
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
 	}
 	v.opening.Lock()
 	defer v.opening.Unlock()
@@ -26,7 +27,8 @@ func (v *Store) Receive(tier model.Tier, id model.VolumeID, generation, replicaG
 		return model.Errorf(model.CodeConflict, op, "volume %d is on this node already", id)
 	}
 	vol := &volume{tier: tier, id: id, meta: volumeMeta{
-		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart, fenced: true, received: true,
+		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,
+		fenced: true, received: true,
 	}}
 	f, err := v.make(op, vol)
 	if err != nil {
@@ -55,7 +57,8 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 	case vol.meta.generation == generation && vol.meta.replicaGen < replicaGen:
 	case vol.meta.generation < generation && vol.meta.replicaGen == replicaGen && vol.meta.fenced:
 	default:
-		return model.Errorf(model.CodeConflict, op, "the copy of volume %d is of generation %d and replica generation %d; it is not taken over as %d and %d",
+		return model.Errorf(model.CodeConflict, op,
+			"the copy of volume %d is of generation %d and replica generation %d; it is not taken over as %d and %d",
 			id, vol.meta.generation, vol.meta.replicaGen, generation, replicaGen)
 	}
 	meta := vol.meta
@@ -87,7 +90,8 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	defer vol.work.Unlock()
 	state := vol.snapshot()
 	if end < DataStart || end > state.Watermark {
-		return nil, model.Errorf(model.CodeConflict, op, "volume %d is durable up to byte %d; it cannot be sealed at %d", id, state.Watermark, end)
+		return nil, model.Errorf(model.CodeConflict, op,
+			"volume %d is durable up to byte %d; it cannot be sealed at %d", id, state.Watermark, end)
 	}
 	own := vol.meta.sealed && vol.meta.sealedEnd == end
 	if own && !again && state.Damage == "" {
@@ -113,7 +117,8 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	meta.sealed, meta.sealedEnd, meta.watermark, meta.damaged = true, end, max(meta.watermark, end), false
 	copy(meta.digest[:], digest)
 	if err := errors.Join(vol.endWriter(), vol.saveMeta(v.fs, meta)); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("the seal of volume %d cannot be written", id), err)
+		return nil, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the seal of volume %d cannot be written", id), err)
 	}
 	vol.publish(state.End, state.Watermark, "")
 	return digest, nil
@@ -123,7 +128,8 @@ func (v *volume) sameDigest(op string, want, got []byte) error {
 	if bytes.Equal(want, got) {
 		return nil
 	}
-	return model.Errorf(model.CodeCorrupt, op, "the copy of volume %d has its full length but other bytes than were sealed", v.id)
+	return model.Errorf(model.CodeCorrupt, op,
+		"the copy of volume %d has its full length but other bytes than were sealed", v.id)
 }
 
 // unreadable maps a read error to corrupt if the file is too short or the disk returns EIO, and otherwise to

@@ -100,7 +100,9 @@ func (h *recordHeader) blockCRC(i int) uint32 {
 
 // placed describes the record at offset.
 func (h *recordHeader) placed(offset uint64) Placed {
-	return Placed{Offset: offset, RecordBytes: uint64(h.recordBytes()), BodyBytes: uint64(h.bodyBytes), HeaderCRC: h.crc}
+	return Placed{
+		Offset: offset, RecordBytes: uint64(h.recordBytes()), BodyBytes: uint64(h.bodyBytes), HeaderCRC: h.crc,
+	}
 }
 
 // record copies the names and refers to body.
@@ -125,12 +127,14 @@ func checkRecord(r *Record) error {
 	const op = "append"
 	switch {
 	case len(r.Tenant) > model.MaxTenantBytes:
-		return model.Errorf(model.CodeInvalidArgument, op, "the tenant has %d bytes; at most %d are allowed", len(r.Tenant), model.MaxTenantBytes)
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"the tenant has %d bytes; at most %d are allowed", len(r.Tenant), model.MaxTenantBytes)
 	case len(r.Path) > model.MaxStoredPathBytes:
 		return model.Errorf(model.CodeInvalidArgument, op, "the path has %d bytes; at most %d are allowed",
 			len(r.Path), model.MaxStoredPathBytes)
 	case len(r.Body) > model.MaxExtentBytes:
-		return model.Errorf(model.CodeInvalidArgument, op, "the body has %d bytes; a record takes at most %d", len(r.Body), model.MaxExtentBytes)
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"the body has %d bytes; a record takes at most %d", len(r.Body), model.MaxExtentBytes)
 	}
 	return nil
 }
@@ -230,7 +234,10 @@ func (h *recordHeader) checkBlocks(p []byte, first int) error {
 	for i := first; len(p) > 0; i++ {
 		n := min(len(p), recordBlock)
 		if crc32.Checksum(p[:n], castagnoli) != h.blockCRC(i) {
-			return &recordError{what: fmt.Sprintf("block %d of the body (bytes %d to %d) does not match its checksum", i, i*recordBlock, i*recordBlock+n)}
+			return &recordError{
+				what: fmt.Sprintf("block %d of the body (bytes %d to %d) does not match its checksum", i, i*recordBlock,
+					i*recordBlock+n),
+			}
 		}
 		p = p[n:]
 	}

@@ -25,8 +25,13 @@ func decodeRecord(p []byte) (recordHeader, []byte, error) {
 }
 
 func TestRecord_ComesBackAsItWent(t *testing.T) {
-	for _, size := range []int{0, 1, 1024, recordBlock - 1, recordBlock, recordBlock + 1, 3*recordBlock + 5, model.MaxExtentBytes} {
-		want := Record{Tenant: "acme", Path: "/models/a.emm", Session: 1 << 60, Sequence: 9, Part: 2, Parts: 3, Body: storetest.Body(size, size)}
+	for _, size := range []int{
+		0, 1, 1024, recordBlock - 1, recordBlock, recordBlock + 1, 3*recordBlock + 5, model.MaxExtentBytes,
+	} {
+		want := Record{
+			Tenant: "acme", Path: "/models/a.emm", Session: 1 << 60, Sequence: 9, Part: 2, Parts: 3,
+			Body: storetest.Body(size, size),
+		}
 		h, got, err := decodeRecord(encodeRecord(want))
 		require.NoError(t, err)
 		rec := h.record(got)
@@ -91,7 +96,9 @@ func FuzzRecordDecoder(f *testing.F) {
 }
 
 func FuzzVolumeMetaDecoder(f *testing.F) {
-	m := volumeMeta{id: 7, tier: 2, generation: 3, start: DataStart, replicaGen: 4, watermark: 500, sealed: true, sealedEnd: 400}
+	m := volumeMeta{
+		id: 7, tier: 2, generation: 3, start: DataStart, replicaGen: 4, watermark: 500, sealed: true, sealedEnd: 400,
+	}
 	f.Add([]byte{})
 	f.Add(m.encode())
 	f.Add(m.encode()[:metaBodyBytes])
@@ -99,7 +106,8 @@ func FuzzVolumeMetaDecoder(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte) {
 		if len(p) >= metaBodyBytes {
 			p = append([]byte(nil), p...)
-			le.PutUint32(p[metaBodyBytes-4:], crc32.Checksum(p[:metaBodyBytes-4], castagnoli)) // so that what is behind it is reached
+			// so that what is behind it is reached
+			le.PutUint32(p[metaBodyBytes-4:], crc32.Checksum(p[:metaBodyBytes-4], castagnoli))
 		}
 		m, err := decodeVolumeMeta(p)
 		if err != nil {

@@ -24,21 +24,24 @@ type Replacement struct {
 func (v *Store) Replace(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*Replacement, error) {
 	const op = "replace copy"
 	if !tier.Valid() || id == 0 || generation == 0 {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "volume %d of tier %d and generation %d cannot be", id, tier, generation)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
 	}
 	v.opening.Lock()
 	v.replacements++
 	name := path.Join(files.TmpDir, fmt.Sprintf("%s.%d.%s", id, v.replacements, extIn))
 	v.opening.Unlock()
 	r := &Replacement{volumes: v, name: name, end: DataStart, vol: &volume{tier: tier, id: id, meta: volumeMeta{
-		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, fenced: true, received: true, sealed: true,
+		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, fenced: true,
+		received: true, sealed: true,
 	}}}
 	var err error
 	if r.file, err = files.CreateTmp(v.fs, name); err == nil {
 		_, err = r.file.WriteAt(encodeVolumeHeader(tier, id), 0)
 	}
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("a new copy of volume %d cannot be written", id), errors.Join(err, r.Discard()))
+		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("a new copy of volume %d cannot be written", id),
+			errors.Join(err, r.Discard()))
 	}
 	return r, nil
 }
@@ -47,10 +50,12 @@ func (v *Store) Replace(tier model.Tier, id model.VolumeID, generation, replicaG
 func (r *Replacement) Fill(offset uint64, data []byte) error {
 	const op = "replace copy"
 	if offset != r.end {
-		return model.Errorf(model.CodeConflict, op, "the new copy of volume %d ends at byte %d, not %d", r.vol.id, r.end, offset)
+		return model.Errorf(model.CodeConflict, op,
+			"the new copy of volume %d ends at byte %d, not %d", r.vol.id, r.end, offset)
 	}
 	if _, err := r.file.WriteAt(data, int64(offset)); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the new copy of volume %d cannot be written at byte %d", r.vol.id, offset), err)
+		return files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the new copy of volume %d cannot be written at byte %d", r.vol.id, offset), err)
 	}
 	r.end += uint64(len(data))
 	return nil
@@ -115,10 +120,12 @@ func (v *Store) giveWay(vol *volume, reason string) error {
 	const op = "replace copy"
 	state, here := v.State(vol.id)
 	if !here {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("what is left of volume %d cannot be removed", vol.id), v.finishLeaving(vol.id))
+		return files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("what is left of volume %d cannot be removed", vol.id), v.finishLeaving(vol.id))
 	}
 	if state.ReplicaGen > vol.meta.replicaGen {
-		return model.Errorf(model.CodeConflict, op, "the copy of volume %d here is of replica generation %d by now; it stays", vol.id, state.ReplicaGen)
+		return model.Errorf(model.CodeConflict, op,
+			"the copy of volume %d here is of replica generation %d by now; it stays", vol.id, state.ReplicaGen)
 	}
 	return v.setAside(vol.id, state.ReplicaGen, reason)
 }

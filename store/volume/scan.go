@@ -118,7 +118,8 @@ func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64,
 		case errors.As(err, &bad):
 			next, err := nextRecord(w, id, off)
 			if err != nil {
-				return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
+				return files.Error(model.CodeUnavailable,
+					op, fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
 			}
 			if off < int64(promised) {
 				note(off, bad.what)
@@ -135,7 +136,8 @@ func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64,
 		return nil
 	}
 	return model.Errorf(model.CodeCorrupt, op,
-		"volume %d is damaged at byte %d: %s (damaged places: %d); if the volume has another copy, a running cluster restores them from that", id, firstAt, firstWhat, damaged)
+		"volume %d is damaged at byte %d: %s (damaged places: %d); if the volume has another copy, "+
+			"a running cluster restores them from that", id, firstAt, firstWhat, damaged)
 }
 
 // nextRecord finds the next intact record after a bad one at off, or the end of

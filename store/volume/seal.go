@@ -33,16 +33,19 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 		return nil, err
 	}
 	if vol.snapshot().Partial {
-		return nil, model.Errorf(model.CodeConflict, op, "volume %d is being received; only Settle seals it, when it is whole", id)
+		return nil, model.Errorf(model.CodeConflict, op,
+			"volume %d is being received; only Settle seals it, when it is whole", id)
 	}
 	if vol.meta.sealed && vol.meta.sealedEnd == end {
 		return append([]byte(nil), vol.meta.digest[:]...), nil
 	}
 	if end < DataStart || end > watermark {
-		return nil, model.Errorf(model.CodeConflict, op, "volume %d is durable up to byte %d; it cannot be sealed at %d", id, watermark, end)
+		return nil, model.Errorf(model.CodeConflict, op,
+			"volume %d is durable up to byte %d; it cannot be sealed at %d", id, watermark, end)
 	}
 	if err := vol.endWriter(); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("the writer of volume %d cannot be closed", id), err)
+		return nil, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the writer of volume %d cannot be closed", id), err)
 	}
 	if err := v.checkRecords(vol, end); err != nil {
 		if model.CodeOf(err) == model.CodeCorrupt {
@@ -59,7 +62,8 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 	meta.sealed, meta.sealedEnd, meta.watermark = true, end, max(meta.watermark, end)
 	copy(meta.digest[:], sum)
 	if err := vol.saveMeta(v.fs, meta); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("the seal of volume %d cannot be written", id), err)
+		return nil, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the seal of volume %d cannot be written", id), err)
 	}
 	state := vol.snapshot()
 	vol.publish(state.End, state.Watermark, state.Damage)

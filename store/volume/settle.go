@@ -64,7 +64,8 @@ func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 	length := min(state.End, size)
 	v.publish(length, min(state.Watermark, length), state.Damage)
 	if err := errors.Join(f.Truncate(int64(size)), f.Sync()); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be cut to %d bytes", v.id, size), err)
+		return files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("volume %d cannot be cut to %d bytes", v.id, size), err)
 	}
 	return nil
 }
@@ -91,7 +92,8 @@ func (v *Store) Fill(id model.VolumeID, offset uint64, data []byte) (err error) 
 	defer func() { err = closed(f, err) }()
 	_, err = f.WriteAt(data, int64(offset))
 	if err = errors.Join(err, f.Sync()); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be written at byte %d", id, offset), err)
+		return files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("volume %d cannot be written at byte %d", id, offset), err)
 	}
 	end := offset + uint64(len(data))
 	vol.publish(end, end, state.Damage)
@@ -116,7 +118,8 @@ func (v *Store) ReadRaw(id model.VolumeID, offset uint64, most int) (data []byte
 	defer v.handles.release(h)
 	data = make([]byte, min(uint64(most), watermark-offset))
 	if _, err := h.file.ReadAt(data, int64(offset)); err != nil && !errors.Is(err, io.EOF) {
-		return nil, 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be read at byte %d", id, offset), err)
+		return nil, 0, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("volume %d cannot be read at byte %d", id, offset), err)
 	}
 	return data, watermark, nil
 }

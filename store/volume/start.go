@@ -27,11 +27,13 @@ func Open(fsys vfs.FS, opt Options) (*Store, []State, error) {
 	}
 	v := &Store{fs: fsys, opt: opt, byID: map[model.VolumeID]*volume{}, handles: newHandleCache(fsys, opt.MaxOpenFiles)}
 	if err := files.SyncAside(fsys); err != nil {
-		return nil, nil, files.Error(model.CodeUnavailable, "open volumes", files.QuarantineDir+"/ cannot be synced", err)
+		return nil, nil, files.Error(model.CodeUnavailable,
+			"open volumes", files.QuarantineDir+"/ cannot be synced", err)
 	}
 	for _, tier := range model.Tiers {
 		if err := v.openTier(tier); err != nil {
-			return nil, nil, files.Error(model.CodeUnavailable, "open volumes", files.TierDir(tier)+"/ cannot be read", err)
+			return nil, nil, files.Error(model.CodeUnavailable,
+				"open volumes", files.TierDir(tier)+"/ cannot be read", err)
 		}
 	}
 	return v, v.States(), nil
@@ -87,7 +89,8 @@ func (v *Store) openTier(tier model.Tier) error {
 			continue
 		}
 		if first := v.byID[id]; first != nil {
-			first.state.Damage = fmt.Sprintf("the volume lies in two tiers, %d and %d; set the wrong one aside", first.tier, tier)
+			first.state.Damage = fmt.Sprintf("the volume lies in two tiers, %d and %d; set the wrong one aside",
+				first.tier, tier)
 			continue
 		}
 		v.byID[id] = vol
@@ -119,7 +122,8 @@ func (v *Store) openVolume(tier model.Tier, id model.VolumeID, hasVol, hasMeta b
 	}
 	vol.broken = damage != ""
 	if damage == "" && vol.meta.damaged {
-		damage = "an earlier check found that its bytes are not what was sealed; if the volume has another copy, a running cluster restores it from that"
+		damage = "an earlier check found that its bytes are not what was sealed; if the volume has another copy, " +
+			"a running cluster restores it from that"
 	}
 	if hasVol {
 		var problem string

@@ -25,7 +25,10 @@ func openVolumes(t *testing.T, fsys vfs.FS) *Store {
 func records(sizes ...int) []Record {
 	var recs []Record
 	for i, size := range sizes {
-		recs = append(recs, Record{Tenant: "acme", Path: fmt.Sprintf("/f/%d", i), Session: 3, Sequence: uint64(i), Part: 1, Parts: 1, Body: storetest.Body(i+size, size)})
+		recs = append(recs, Record{
+			Tenant: "acme", Path: fmt.Sprintf("/f/%d", i), Session: 3, Sequence: uint64(i), Part: 1, Parts: 1,
+			Body: storetest.Body(i+size, size),
+		})
 	}
 	return recs
 }
@@ -62,7 +65,10 @@ func TestVolume_ReadsEveryRangeOfEveryRecord(t *testing.T) {
 		assertReadable(t, v, 9, recs, placed)
 		prefix := []byte("before")
 		for i, p := range placed {
-			points := []uint64{0, 1, p.BodyBytes / 2, recordBlock - 1, recordBlock, recordBlock + 1, 2 * recordBlock, 2*recordBlock + 7, p.BodyBytes - min(1, p.BodyBytes), p.BodyBytes}
+			points := []uint64{
+				0, 1, p.BodyBytes / 2, recordBlock - 1, recordBlock, recordBlock + 1, 2 * recordBlock,
+				2*recordBlock + 7, p.BodyBytes - min(1, p.BodyBytes), p.BodyBytes,
+			}
 			for _, from := range points {
 				for _, to := range points {
 					if from > to || to > p.BodyBytes {
@@ -70,7 +76,8 @@ func TestVolume_ReadsEveryRangeOfEveryRecord(t *testing.T) {
 					}
 					got, err := v.ReadBody(9, p.Offset, p.RecordBytes, p.HeaderCRC, from, to, prefix)
 					require.NoError(t, err)
-					storetest.EqualBytes(t, append([]byte("before"), recs[i].Body[from:to]...), got, fmt.Sprintf("record %d from %d to %d", i, from, to))
+					storetest.EqualBytes(t, append([]byte("before"), recs[i].Body[from:to]...), got,
+						fmt.Sprintf("record %d from %d to %d", i, from, to))
 				}
 			}
 			_, err := readBack(v, 9, p, 0, p.BodyBytes+1)
@@ -115,7 +122,9 @@ func TestVolume_AReadTellsDamageFromBehindFromMissing(t *testing.T) {
 	assert.NoError(t, err, "blocks that are intact can be read")
 	_, err = readBack(v, 4, large, 3*recordBlock, 5*recordBlock)
 	assert.NoError(t, err)
-	for _, r := range [][2]uint64{{0, 5 * recordBlock}, {2 * recordBlock, 2*recordBlock + 1}, {recordBlock, 3 * recordBlock}} {
+	for _, r := range [][2]uint64{
+		{0, 5 * recordBlock}, {2 * recordBlock, 2*recordBlock + 1}, {recordBlock, 3 * recordBlock},
+	} {
 		_, err = readBack(v, 4, large, r[0], r[1])
 		storetest.AssertCode(t, model.CodeCorrupt, err, "volume 4", "block 2")
 	}
@@ -148,8 +157,13 @@ func TestVolume_ReopenTruncatesTheTornTail(t *testing.T) {
 		// The watermark in .meta is older: only Close writes it.
 		v = openVolumes(t, fsys)
 		s := v.States()[0]
-		assert.Equal(t, State{Tier: 1, ID: 1, Generation: 1, Start: DataStart, ReplicaGen: 10, End: placed[2].Offset, Watermark: DataStart}, s)
-		for _, bad := range []struct{ generation, start uint64 }{{1, s.End}, {0, s.End}, {2, s.End + 1}, {2, DataStart - 1}} {
+		assert.Equal(t, State{
+			Tier: 1, ID: 1, Generation: 1, Start: DataStart, ReplicaGen: 10, End: placed[2].Offset,
+			Watermark: DataStart,
+		}, s)
+		for _, bad := range []struct{ generation, start uint64 }{
+			{1, s.End}, {0, s.End}, {2, s.End + 1}, {2, DataStart - 1},
+		} {
 			_, err = v.Reopen(1, bad.generation, 11, bad.start)
 			storetest.AssertCode(t, model.CodeConflict, err, "volume 1")
 		}

@@ -34,7 +34,8 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, 
 	for off < end {
 		p := buf[:min(int64(len(buf)), end-off)]
 		if err := vfs.ReadFull(f, p, off); err != nil {
-			return files.Error(model.CodeUnavailable, "walk volume", fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
+			return files.Error(model.CodeUnavailable,
+				"walk volume", fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
 		}
 		h, err := decodeHeader(p)
 		if err == nil && h.volume == uint64(id) && off+int64(h.recordBytes()) <= end {
@@ -45,7 +46,8 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, 
 			continue
 		}
 		if off, err = nextRecord(files.NewWindow(f, end), id, off); err != nil {
-			return files.Error(model.CodeUnavailable, "walk volume", fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
+			return files.Error(model.CodeUnavailable,
+				"walk volume", fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
 		}
 	}
 	return nil

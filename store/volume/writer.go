@@ -60,14 +60,16 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 	start := v.snapshot().End
 	if err := files.SizeAtLeast(w.file, start); err != nil { // writing past the end would hide the truncation
 		w.poison(err)
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("the file of volume %d was cut by somebody; it takes no more appends", v.id), err)
+		return nil, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("the file of volume %d was cut by somebody; it takes no more appends", v.id), err)
 	}
 	placed, end, err := w.write(recs, start)
 	if err != nil {
 		if cutErr := w.file.Truncate(int64(start)); cutErr != nil {
 			w.poison(fmt.Errorf("what a failed write left could not be cut off: %w", cutErr))
 		}
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be written at byte %d", v.id, start), err)
+		return nil, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("volume %d cannot be written at byte %d", v.id, start), err)
 	}
 	if sync {
 		if err := w.syncTo(end); err != nil {
@@ -104,7 +106,8 @@ func (w *Writer) write(recs []Record, start uint64) (placed []Placed, end uint64
 		before := len(buf)
 		buf, crc = appendRecordHeader(buf, uint64(w.volume.id), w.generation, r)
 		p := Placed{
-			Offset: end, RecordBytes: uint64(len(buf) - before + len(r.Body)), BodyBytes: uint64(len(r.Body)), HeaderCRC: crc,
+			Offset: end, RecordBytes: uint64(len(buf) - before + len(r.Body)), BodyBytes: uint64(len(r.Body)),
+			HeaderCRC: crc,
 		}
 		if len(r.Body) < directBody {
 			buf = append(buf, r.Body...)
@@ -126,9 +129,11 @@ func (w *Writer) usable(op string) error {
 	id := w.volume.id
 	switch {
 	case w.poisoned != nil:
-		return files.Errorf(w.poisoned, model.CodeUnavailable, op, "volume %d takes no more appends because its disk failed", id)
+		return files.Errorf(w.poisoned, model.CodeUnavailable, op,
+			"volume %d takes no more appends because its disk failed", id)
 	case w.closed || w.volume.gone || w.volume.meta.generation != w.generation:
-		return model.Errorf(model.CodeVolumeSealed, op, "volume %d is not open at generation %d any more", id, w.generation)
+		return model.Errorf(model.CodeVolumeSealed, op,
+			"volume %d is not open at generation %d any more", id, w.generation)
 	case w.volume.meta.fenced:
 		return model.Errorf(model.CodeVolumeSealed, op, "volume %d is fenced at generation %d", id, w.generation)
 	}
@@ -166,7 +171,8 @@ func (w *Writer) syncTo(end uint64) error {
 	if err := w.file.Sync(); err != nil {
 		w.poison(err)
 		return files.Error(model.CodeUnavailable, "sync volume",
-			fmt.Sprintf("volume %d could not be made durable beyond byte %d and takes no more appends", v.id, v.snapshot().Watermark), err)
+			fmt.Sprintf("volume %d could not be made durable beyond byte %d and takes no more appends", v.id,
+				v.snapshot().Watermark), err)
 	}
 	if err := w.keep(end); err != nil {
 		return err

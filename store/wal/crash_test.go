@@ -32,7 +32,8 @@ func (m walModel) append(state *HardState, entries []Entry) walModel {
 // matches tells whether a log that was opened is in this state.
 func (m walModel) matches(t *testing.T, w *Log, rec *Recovery) bool {
 	first := max(m.base+1, rec.First)
-	if rec.State != m.state || rec.Last != m.base+uint64(len(m.entries)) || rec.First <= m.base || rec.First > max(m.below, m.base+1) {
+	if rec.State != m.state || rec.Last != m.base+uint64(len(m.entries)) || rec.First <= m.base ||
+		rec.First > max(m.below, m.base+1) {
 		return false
 	}
 	if first > rec.Last {

@@ -86,7 +86,10 @@ func TestWAL_AMissingTailIsNoticedByTheCommitIndex(t *testing.T) {
 		mustLog(t, w, &HardState{Term: 1, Commit: from + 4}, logged(from, from+4, 1))
 	}
 	s := w.active()
-	w2 := header{seq: s.seq + 1, supersedes: s.seq, first: s.first - 1, prevTerm: 1, state: HardState{Term: 1, Commit: s.first}, hasState: true}
+	w2 := header{
+		seq: s.seq + 1, supersedes: s.seq, first: s.first - 1, prevTerm: 1, state: HardState{Term: 1, Commit: s.first},
+		hasState: true,
+	}
 	storetest.Put(t, fsys, path.Join(files.LogDir, w2.name()), string(w2.encode()))
 	_, _, err := Open(fsys, Options{})
 	storetest.AssertCode(t, model.CodeCorrupt, err, "committed")
@@ -167,7 +170,9 @@ func TestWAL_AFailedSyncPoisonsForGood(t *testing.T) {
 				require.Less(t, last, uint64(1000))
 			}
 			fsys.Clear()
-			for _, again := range []error{w.Append(nil, logged(last+1, last+2, 1), true), w.TruncateBefore(5), w.Reset(500, 1)} {
+			for _, again := range []error{
+				w.Append(nil, logged(last+1, last+2, 1), true), w.TruncateBefore(5), w.Reset(500, 1),
+			} {
 				storetest.AssertCode(t, model.CodeInternal, again, "end this process")
 			}
 			assertLog(t, w, logged(1, last, 1))
@@ -216,7 +221,8 @@ func TestWAL_ARestartAfterAFailedSyncFindsOnlyWhatStays(t *testing.T) {
 				durable := w.active().size
 				require.NoError(t, w.Append(nil, large(before+1, before+3, 1), false))
 				fsys.FailNextSync("log/*.wal", 1)
-				storetest.AssertCode(t, model.CodeInternal, w.Append(&HardState{Term: 2, Vote: 9, Commit: before}, large(before+2, before+4, 2), true))
+				storetest.AssertCode(t, model.CodeInternal,
+					w.Append(&HardState{Term: 2, Vote: 9, Commit: before}, large(before+2, before+4, 2), true))
 				storetest.CutFile(t, fsys, w.active().path(), min(cut, w.active().size-durable))
 
 				fsys = fsys.Crash(storetest.Rand(1), false) // the process ends, the machine goes on

@@ -119,7 +119,8 @@ func decodeHeader(p []byte) (header, error) {
 	case le.Uint32(p[72:]) != crc32.Checksum(p[:72], castagnoli):
 		return header{}, errors.New("the segment's header does not match its checksum")
 	case le.Uint32(p[8:]) != formatNumber:
-		return header{}, fmt.Errorf("the segment has format version %d; this program knows %d", le.Uint32(p[8:]), formatNumber)
+		return header{}, fmt.Errorf("the segment has format version %d; this program knows %d",
+			le.Uint32(p[8:]), formatNumber)
 	}
 	h := header{
 		seq: le.Uint64(p[16:]), supersedes: le.Uint64(p[24:]), first: le.Uint64(p[32:]), prevTerm: le.Uint64(p[40:]),
@@ -234,7 +235,8 @@ func decodeFrame(p []byte) (frame, error) {
 		size := le.Uint32(p[17:])
 		p = p[entryHeader:]
 		last := len(f.entries) - 1
-		if size > maxEntryBytes || int(size) > len(p) || e.Index == 0 || last >= 0 && e.Index != f.entries[last].Index+1 {
+		if size > maxEntryBytes || int(size) > len(p) || e.Index == 0 ||
+			last >= 0 && e.Index != f.entries[last].Index+1 {
 			return frame{}, errFrameForm
 		}
 		e.Data, p = p[:size:size], p[size:]

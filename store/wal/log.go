@@ -102,7 +102,8 @@ func (w *Log) Append(state *HardState, entries []Entry, sync bool) error {
 func (w *Log) usable(op string) error {
 	if w.poisoned != nil {
 		return model.Errorf(model.CodeInternal, op,
-			"the log takes no more entries because its disk failed; end this process and check the disk: %w", w.poisoned)
+			"the log takes no more entries because its disk failed; end this process and check the disk: %w",
+			w.poisoned)
 	}
 	return nil
 }
@@ -119,7 +120,8 @@ func (w *Log) checkAppend(entries []Entry) error {
 	for i := range entries {
 		switch {
 		case entries[i].Index != entries[0].Index+uint64(i):
-			return model.Errorf(model.CodeInvalidArgument, op, "entry %d follows entry %d", entries[i].Index, entries[i-1].Index)
+			return model.Errorf(model.CodeInvalidArgument, op, "entry %d follows entry %d", entries[i].Index,
+				entries[i-1].Index)
 		case len(entries[i].Data) > maxEntryBytes:
 			return model.Errorf(model.CodeInvalidArgument, op,
 				"entry %d has %d bytes; at most %d are allowed", entries[i].Index, len(entries[i].Data), maxEntryBytes)
@@ -145,7 +147,9 @@ func (w *Log) rotateFor(entries []Entry) error {
 	if err != nil {
 		return err
 	}
-	next := &segment{header: header{seq: a.seq + 1, first: first, prevTerm: prevTerm, state: w.state, hasState: w.hasState}}
+	next := &segment{header: header{
+		seq: a.seq + 1, first: first, prevTerm: prevTerm, state: w.state, hasState: w.hasState,
+	}}
 	if err := w.createSegment(next, nil); err != nil {
 		return err
 	}
@@ -169,7 +173,8 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 		buf, n = appendFrame(buf, state, rest, uint64(a.durable))
 		if n > 0 {
 			w.pending = append(w.pending, frameRef{
-				first: rest[0].Index, last: rest[n-1].Index, segment: a, offset: a.size + int64(start), bytes: len(buf) - start,
+				first: rest[0].Index, last: rest[n-1].Index, segment: a, offset: a.size + int64(start),
+				bytes: len(buf) - start,
 			})
 		}
 		if rest = rest[n:]; len(rest) == 0 {
@@ -184,7 +189,8 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 		if cutErr := a.file.Truncate(a.size); cutErr != nil {
 			w.poisoned = fmt.Errorf("what a failed write left could not be cut off: %w", cutErr)
 		}
-		return files.Error(model.CodeUnavailable, "append to log", fmt.Sprintf("%s cannot be written at byte %d", a.path(), a.size), err)
+		return files.Error(model.CodeUnavailable,
+			"append to log", fmt.Sprintf("%s cannot be written at byte %d", a.path(), a.size), err)
 	}
 	w.mu.Lock()
 	a.size += int64(len(buf))
@@ -200,7 +206,8 @@ func (w *Log) syncActive() error {
 	if err := a.file.Sync(); err != nil {
 		w.poisoned = err
 		return model.Errorf(model.CodeInternal, "sync log",
-			"%s could not be made durable beyond byte %d; end this process and check the disk: %w", a.path(), a.durable, err)
+			"%s could not be made durable beyond byte %d; end this process and check the disk: %w", a.path(),
+			a.durable, err)
 	}
 	if err := errors.Join(w.keep(a), w.keepOneMore()); err != nil {
 		w.poisoned = err

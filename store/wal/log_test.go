@@ -25,7 +25,10 @@ func openWAL(t *testing.T, fsys vfs.FS) (*Log, *Recovery) {
 func logged(from, to, term uint64) []Entry {
 	var entries []Entry
 	for i := from; i <= to; i++ {
-		entries = append(entries, Entry{Index: i, Term: term, Kind: uint8(i % 3), Data: []byte(strings.Repeat(fmt.Sprintf("%d.%d ", term, i), int(i%20)))})
+		entries = append(entries, Entry{
+			Index: i, Term: term, Kind: uint8(i % 3),
+			Data: []byte(strings.Repeat(fmt.Sprintf("%d.%d ", term, i), int(i%20))),
+		})
 	}
 	return entries
 }
@@ -80,7 +83,9 @@ func TestWAL_ComesBackAsItWasWritten(t *testing.T) {
 		storetest.AssertCode(t, model.CodeInternal, w.Append(nil, logged(201, 201, 9), true))
 
 		w, rec = openWAL(t, fsys)
-		assert.Equal(t, &Recovery{State: HardState{Term: 1, Vote: 7, Commit: 191}, HasState: true, First: 1, Last: 200}, rec)
+		assert.Equal(t, &Recovery{
+			State: HardState{Term: 1, Vote: 7, Commit: 191}, HasState: true, First: 1, Last: 200,
+		}, rec)
 		assertLog(t, w, want)
 		assert.Equal(t, size, w.Bytes())
 		assert.Greater(t, len(segmentNames(t, fsys)), 3)
@@ -223,7 +228,9 @@ func TestWAL_ResetGoesOnAfterASnapshot(t *testing.T) {
 	assert.EqualValues(t, 1000, w.Last())
 	assert.Len(t, segmentNames(t, fsys), 1)
 	w, rec := openWAL(t, fsys)
-	assert.Equal(t, &Recovery{State: HardState{Term: 3, Vote: 1, Commit: 20}, HasState: true, First: 1001, Last: 1000}, rec)
+	assert.Equal(t, &Recovery{
+		State: HardState{Term: 3, Vote: 1, Commit: 20}, HasState: true, First: 1001, Last: 1000,
+	}, rec)
 	term, err := w.Term(1000)
 	require.NoError(t, err)
 	assert.EqualValues(t, 7, term)

@@ -70,15 +70,18 @@ func (r *frameRef) read() ([]Entry, error) {
 	const op = "read log"
 	p := make([]byte, r.bytes)
 	if err := vfs.ReadFull(r.segment.file, p, r.offset); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("%s cannot be read at byte %d", r.segment.path(), r.offset), err)
+		return nil, files.Error(model.CodeUnavailable,
+			op, fmt.Sprintf("%s cannot be read at byte %d", r.segment.path(), r.offset), err)
 	}
 	f, err := decodeFrame(p)
-	if err == nil && (len(f.entries) == 0 || f.entries[0].Index != r.first || f.entries[len(f.entries)-1].Index < r.last) {
+	if err == nil &&
+		(len(f.entries) == 0 || f.entries[0].Index != r.first || f.entries[len(f.entries)-1].Index < r.last) {
 		err = errFrameForm
 	}
 	if err != nil {
 		return nil, model.Errorf(model.CodeCorrupt, op,
-			"%s is damaged at byte %d; restore it from a backup, or start this node with an empty log/ and let the cluster send a snapshot: %w",
+			"%s is damaged at byte %d; restore it from a backup, or start this node with an empty log/ and let the "+
+				"cluster send a snapshot: %w",
 			r.segment.path(), r.offset, err)
 	}
 	return f.entries[:r.last-r.first+1], nil

@@ -54,7 +54,9 @@ func Open(fsys vfs.FS, opt Options) (*Log, *Recovery, error) {
 		return nil, nil, err
 	}
 	w := r.w
-	return w, &Recovery{State: w.state, HasState: w.hasState, First: w.index.base + 1, Last: w.index.last, Torn: r.torn}, nil
+	return w, &Recovery{
+		State: w.state, HasState: w.hasState, First: w.index.base + 1, Last: w.index.last, Torn: r.torn,
+	}, nil
 }
 
 // recoverer builds a Log from what is on disk.
@@ -76,7 +78,8 @@ func (r *recoverer) run() error {
 	}
 	if w := r.w; w.state.Commit > w.index.last {
 		return model.Errorf(model.CodeCorrupt, "open log",
-			"log/ ends at entry %d but entry %d is committed: its newest segment is missing or cut off. "+DamagedHelp, w.index.last, w.state.Commit)
+			"log/ ends at entry %d but entry %d is committed: its newest segment is missing or cut off. "+DamagedHelp,
+			w.index.last, w.state.Commit)
 	}
 	r.w.segments = live
 	if r.w.opt.ReadOnly {
@@ -181,10 +184,12 @@ func (r *recoverer) readSegment(s *segment, oldest, newest bool) error {
 	prevTerm, err := w.index.term(s.first - 1)
 	if err != nil {
 		return model.Errorf(model.CodeCorrupt, "open log",
-			"there is a hole in log/: entries %d to %d are missing before %s; restore the missing segment", w.index.last+1, s.first-1, s.path())
+			"there is a hole in log/: entries %d to %d are missing before %s; restore the missing segment",
+			w.index.last+1, s.first-1, s.path())
 	}
 	if prevTerm != s.prevTerm {
-		return damaged(s.path(), 0, fmt.Errorf("it follows term %d but the log before it ends with term %d", s.prevTerm, prevTerm))
+		return damaged(s.path(), 0,
+			fmt.Errorf("it follows term %d but the log before it ends with term %d", s.prevTerm, prevTerm))
 	}
 	w.index.cutFrom(s.first)
 	if s.hasState {
@@ -209,13 +214,15 @@ func (r *recoverer) readFrames(s *segment, newest bool) (end int64, err error) {
 		f, bytes, err := frameAt(win, off)
 		switch {
 		case files.IsReadFailure(err):
-			return 0, files.Error(model.CodeUnavailable, "open log", fmt.Sprintf("%s cannot be read at byte %d", s.path(), off), err)
+			return 0, files.Error(model.CodeUnavailable,
+				"open log", fmt.Sprintf("%s cannot be read at byte %d", s.path(), off), err)
 		case err != nil && !newest:
 			return 0, damaged(s.path(), off, err)
 		case err != nil:
 			durable, scanErr := durableBeyond(win, off)
 			if scanErr != nil {
-				return 0, files.Error(model.CodeUnavailable, "open log", fmt.Sprintf("%s cannot be read", s.path()), scanErr)
+				return 0, files.Error(model.CodeUnavailable,
+					"open log", fmt.Sprintf("%s cannot be read", s.path()), scanErr)
 			}
 			if durable {
 				return 0, damaged(s.path(), off, err)

@@ -179,7 +179,9 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 		Header: &messages.Header{Request: a.number},
 		Items: []*messages.LookupItem{
 			{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{OpenVolumesOnly: true}}},
-			{Kind: &messages.LookupItem_List{List: &messages.List{Tenant: model.SystemTenant, After: after, Limit: model.MaxListLimit}}},
+			{Kind: &messages.LookupItem_List{List: &messages.List{
+				Tenant: model.SystemTenant, After: after, Limit: model.MaxListLimit,
+			}}},
 		},
 	})
 }
@@ -191,7 +193,8 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 	status, page := m.Answers[0].GetStatus(), m.Answers[1].GetList()
 	a.cluster = status.GetCluster()
 	// Until this master's epoch is in the log, the rows may be outdated.
-	if page == nil || page.Error != nil || a.cluster.GetTerm() != a.cfg.Term || a.cluster.GetGeneration() != a.cfg.Generation {
+	if page == nil || page.Error != nil || a.cluster.GetTerm() != a.cfg.Term ||
+		a.cluster.GetGeneration() != a.cfg.Generation {
 		a.task = nil
 		return
 	}
@@ -216,7 +219,10 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 
 // plan decides, from the files in the archive, which files to write and to delete.
 func (a *Archive) plan() rules.Output {
-	in := rules.Input{Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.gone, Segments: a.cfg.CheckpointAfter}
+	in := rules.Input{
+		Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.gone,
+		Segments: a.cfg.CheckpointAfter,
+	}
 	for _, path := range slices.Sorted(maps.Keys(a.items)) {
 		in.Items = append(in.Items, a.items[path])
 	}
@@ -256,13 +262,14 @@ func (a *Archive) retire(ctx *runtime.Context, items []rules.Item) {
 func (a *Archive) covered(ctx *runtime.Context, index uint64, at time.Time) {
 	a.failure, a.told = "", false
 	a.covers, a.coverAt = max(a.covers, index), at
-	ctx.Send(ctx.Runtime().Local(a.cfg.CoordinatorPath), &messages.JournalCovers{Index: a.covers, Generation: a.cfg.Generation})
+	ctx.Send(ctx.Runtime().Local(a.cfg.CoordinatorPath),
+		&messages.JournalCovers{Index: a.covers, Generation: a.cfg.Generation})
 }
 
 func (a *Archive) onDescribe(ctx *runtime.Context, m *messages.DescribeArchive) {
 	r := &messages.DescribeArchiveReply{
-		Header: messages.ReplyHeader(m.Header), JournalIndex: a.covers, IntervalMs: a.cfg.Every.Milliseconds(), Failure: a.failure,
-		LagMs: ctx.Now().Sub(a.coverAt).Milliseconds(), Applied: a.read.seen(),
+		Header: messages.ReplyHeader(m.Header), JournalIndex: a.covers, IntervalMs: a.cfg.Every.Milliseconds(),
+		Failure: a.failure, LagMs: ctx.Now().Sub(a.coverAt).Milliseconds(), Applied: a.read.seen(),
 	}
 	plan := a.plan()
 	r.CheckpointIndex, r.CheckpointBytes = plan.Newest, plan.Bytes

@@ -19,7 +19,8 @@ import (
 func TestArchive_CountsTheLagFromWhatAnEarlierMasterHasWritten(t *testing.T) {
 	r := mastertest.New(t, 0)
 	cfg := Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, LogPath: "log", CatalogPath: "catalog", CoordinatorPath: "coordinator", Every: time.Minute,
+		Term: mastertest.Term, Generation: mastertest.Generation, LogPath: "log", CatalogPath: "catalog",
+		CoordinatorPath: "coordinator", Every: time.Minute,
 	}
 	const behind = 40 * time.Second
 	written := r.World.Now().Add(-behind).UnixMilli()

@@ -30,8 +30,9 @@ const (
 // onPrepareBackup gets a read index first, so that the backup includes every write acknowledged before the request.
 func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBackup) {
 	if len(a.backups) >= maxBackups {
-		a.answerBackup(ctx, &backupWait{to: ctx.Sender(), header: m.Header}, nil, model.Errorf(model.CodeOverloaded, "backup",
-			"%d backups are being prepared; try again later", maxBackups))
+		a.answerBackup(ctx, &backupWait{to: ctx.Sender(), header: m.Header}, nil,
+			model.Errorf(model.CodeOverloaded, "backup",
+				"%d backups are being prepared; try again later", maxBackups))
 		return
 	}
 	a.number++
@@ -78,8 +79,8 @@ func (a *Archive) backupTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 
 func (a *Archive) answerBackup(ctx *runtime.Context, b *backupWait, taken *messages.SnapshotTaken, err error) {
 	ctx.Send(b.to, &messages.PrepareBackupReply{
-		Header: messages.ReplyHeader(b.header), Error: messages.FromError(err), Index: taken.GetIndex(), Term: taken.GetTerm(),
-		ClusterId: a.cfg.ClusterID, Generation: a.cfg.Generation,
+		Header: messages.ReplyHeader(b.header), Error: messages.FromError(err), Index: taken.GetIndex(),
+		Term: taken.GetTerm(), ClusterId: a.cfg.ClusterID, Generation: a.cfg.Generation,
 	})
 }
 
@@ -88,7 +89,9 @@ func (a *Archive) sweepBackups(ctx *runtime.Context) {
 	kept := a.backups[:0:0]
 	for _, b := range a.backups {
 		if now.Sub(b.since) > backupPatience {
-			a.answerBackup(ctx, b, nil, model.Errorf(model.CodeUnavailable, "backup", "no snapshot of the catalog was taken within %v; try again", backupPatience))
+			a.answerBackup(ctx, b, nil,
+				model.Errorf(model.CodeUnavailable, "backup",
+					"no snapshot of the catalog was taken within %v; try again", backupPatience))
 			continue
 		}
 		kept = append(kept, b)

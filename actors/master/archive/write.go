@@ -22,7 +22,9 @@ type fileWrite struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (a *Archive) writeFile(ctx *runtime.Context, task *task, item rules.Item, body []byte, then func(*runtime.Context)) {
+func (a *Archive) writeFile(
+	ctx *runtime.Context, task *task, item rules.Item, body []byte, then func(*runtime.Context),
+) {
 	a.number++
 	item.Bytes = uint64(len(body))
 	task.write = &fileWrite{item: item, body: body, number: a.number, then: then}
@@ -30,7 +32,8 @@ func (a *Archive) writeFile(ctx *runtime.Context, task *task, item rules.Item, b
 	ctx.Request(ctx.Runtime().Local(a.cfg.CoordinatorPath), &messages.Begin{
 		Header: &messages.Header{Request: a.number},
 		Items: []*messages.BeginItem{{
-			Item: a.number, Tier: uint32(model.TierCritical), Bytes: uint64(len(body)), Tenant: model.SystemTenant, Reserved: true,
+			Item: a.number, Tier: uint32(model.TierCritical), Bytes: uint64(len(body)), Tenant: model.SystemTenant,
+			Reserved: true,
 		}},
 	})
 }
@@ -55,12 +58,14 @@ func (a *Archive) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		}
 		w.members = g.Members
 		a.task.since = ctx.Now()
-		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), a.cfg.VolumePath(g.Volume, g.Generation)), &messages.AppendRecords{
-			Header: &messages.Header{Request: w.number}, Volume: g.Volume, Generation: g.Generation,
-			Items: []*messages.AppendItem{{
-				Item: w.number, Tenant: model.SystemTenant, Path: w.item.Path(), Sequence: a.cfg.Generation, Part: w.item.Part, Parts: w.item.Of, Body: w.body,
-			}},
-		})
+		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), a.cfg.VolumePath(g.Volume, g.Generation)),
+			&messages.AppendRecords{
+				Header: &messages.Header{Request: w.number}, Volume: g.Volume, Generation: g.Generation,
+				Items: []*messages.AppendItem{{
+					Item: w.number, Tenant: model.SystemTenant, Path: w.item.Path(), Sequence: a.cfg.Generation,
+					Part: w.item.Part, Parts: w.item.Of, Body: w.body,
+				}},
+			})
 	}
 }
 
@@ -76,7 +81,8 @@ func (a *Archive) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 		case item.Error != nil:
 			a.fail(ctx, item.Error.Message)
 			continue
-		case !item.Durable || slices.ContainsFunc(w.members, func(node string) bool { return !slices.Contains(item.DurableOn, node) }):
+		case !item.Durable ||
+			slices.ContainsFunc(w.members, func(node string) bool { return !slices.Contains(item.DurableOn, node) }):
 			a.fail(ctx, "not every member of the volume has it on its disk")
 			continue
 		}
@@ -88,7 +94,8 @@ func (a *Archive) commitFile(ctx *runtime.Context, w *fileWrite, extent *message
 	a.task.since = ctx.Now()
 	a.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 		File: &messages.FileAttributes{
-			Tenant: model.SystemTenant, Path: w.item.Path(), Tier: uint32(model.TierCritical), TierAsked: uint32(model.TierCritical),
+			Tenant: model.SystemTenant, Path: w.item.Path(), Tier: uint32(model.TierCritical),
+			TierAsked: uint32(model.TierCritical),
 			SizeBytes: uint64(len(w.body)), Crc32C: crc32.Checksum(w.body, castagnoli),
 		},
 		Extents: []*messages.Extent{extent},

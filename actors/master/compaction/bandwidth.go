@@ -13,7 +13,8 @@ func (c *Compactor) askBandwidth(ctx *runtime.Context, m *move) {
 		return
 	}
 	ctx.Request(ctx.Runtime().Local(c.cfg.RepairPath), &messages.AskBandwidth{
-		Header: &messages.Header{Request: m.id}, Job: c.job.Id, Bytes: m.named.Extent.RecordBytes, Volume: m.named.Extent.Volume,
+		Header: &messages.Header{Request: m.id}, Job: c.job.Id, Bytes: m.named.Extent.RecordBytes,
+		Volume: m.named.Extent.Volume,
 	})
 }
 

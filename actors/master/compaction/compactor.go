@@ -61,8 +61,8 @@ type due struct{}
 // New makes the actor.
 func New(cfg Config) *Compactor {
 	return &Compactor{
-		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow), asked: make(map[uint64]time.Time),
-		told:  make(map[uint64]bool),
+		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow),
+		asked: make(map[uint64]time.Time), told: make(map[uint64]bool),
 		short: make(map[string]bool),
 	}
 }
@@ -137,7 +137,8 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	c.job = nil
 	for _, job := range s.Jobs {
-		if job.Kind == messages.JobKind_COMPACTION && (job.State == messages.JobState_RUNNING || job.State == messages.JobState_PAUSED) {
+		if job.Kind == messages.JobKind_COMPACTION &&
+			(job.State == messages.JobState_RUNNING || job.State == messages.JobState_PAUSED) {
 			c.job = job
 		}
 	}
@@ -183,9 +184,10 @@ func (c *Compactor) judge(ctx *runtime.Context, rows []*messages.VolumeRow) {
 func whole(m *messages.VolumeMember) bool { return m.GetVerified() && !m.GetDamaged() }
 
 func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
-	c.once(ctx, choice.Volume, "retire a volume", &messages.Command{Kind: &messages.Command_RetireVolume{RetireVolume: &messages.RetireVolume{
-		Volume: choice.Volume, Generation: choice.Generation, Cause: choice.Cause,
-	}}}, nil)
+	c.once(ctx, choice.Volume, "retire a volume",
+		&messages.Command{Kind: &messages.Command_RetireVolume{RetireVolume: &messages.RetireVolume{
+			Volume: choice.Volume, Generation: choice.Generation, Cause: choice.Cause,
+		}}}, nil)
 }
 
 func (c *Compactor) isShort(node string) bool { return c.short[node] }
@@ -193,9 +195,10 @@ func (c *Compactor) isShort(node string) bool { return c.short[node] }
 // drop proposes to drop a volume. The catalog refuses while any extent refers to it.
 func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 	row := c.rows[id]
-	c.once(ctx, id, "drop a volume", &messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{
-		Volume: id, Generation: row.Generation,
-	}}}, func(ctx *runtime.Context) { c.deleteCopies(ctx, row) })
+	c.once(ctx, id, "drop a volume",
+		&messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{
+			Volume: id, Generation: row.Generation,
+		}}}, func(ctx *runtime.Context) { c.deleteCopies(ctx, row) })
 }
 
 // deleteCopies frees the space of a dropped volume at once. The sweep of actors/master/repair finds the copies of
@@ -210,7 +213,9 @@ func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) 
 }
 
 // once proposes a command for a volume unless one is under way. then is called when it has taken effect; it may be nil.
-func (c *Compactor) once(ctx *runtime.Context, volume uint64, what string, cmd *messages.Command, then func(*runtime.Context)) {
+func (c *Compactor) once(
+	ctx *runtime.Context, volume uint64, what string, cmd *messages.Command, then func(*runtime.Context),
+) {
 	if since, already := c.asked[volume]; already && ctx.Now().Sub(since) < compactSteps {
 		return
 	}

@@ -37,18 +37,25 @@ func newDump(t *testing.T, extents int) *dump {
 	d := &dump{Rig: mastertest.New(t, 2), grant: true}
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
 	d.cfg = Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "rows", CoordinatorPath: "coordinator", WorkerPath: "worker", RepairPath: "repair",
+		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "rows", CoordinatorPath: "coordinator",
+		WorkerPath: "worker", RepairPath: "repair",
 		VolumePath: func(v, g uint64) string { return fmt.Sprintf("volume-%d.%d", v, g) },
 	}
 	d.Status.Volumes = []*messages.VolumeRow{
-		{Id: 1, Tier: 2, State: messages.VolumeState_RETIRING, RetiredAt: 3, Generation: 1, SealedEnd: 9000, LiveBytes: int64(extents) * 150,
-			Members: []*messages.VolumeMember{{Node: "w-1", ReplicaGen: 11, Verified: true}, {Node: "w-2", ReplicaGen: 12}}},
-		{Id: 9, Tier: 2, State: messages.VolumeState_OPEN, Generation: 4, Members: []*messages.VolumeMember{{Node: "w-1"}, {Node: "w-2"}}},
+		{Id: 1, Tier: 2, State: messages.VolumeState_RETIRING, RetiredAt: 3, Generation: 1, SealedEnd: 9000,
+			LiveBytes: int64(extents) * 150,
+			Members: []*messages.VolumeMember{
+				{Node: "w-1", ReplicaGen: 11, Verified: true}, {Node: "w-2", ReplicaGen: 12},
+			}},
+		{Id: 9, Tier: 2, State: messages.VolumeState_OPEN, Generation: 4,
+			Members: []*messages.VolumeMember{{Node: "w-1"}, {Node: "w-2"}}},
 	}
 	for i := range extents {
 		d.left = append(d.left, &messages.NamedExtent{
 			Tenant: "default", Path: fmt.Sprintf("/%d", i), Version: uint64(100 + i), Position: uint64(i),
-			Extent: &messages.Extent{Volume: 1, Generation: 1, Offset: uint64(i) * 150, RecordBytes: 150, BodyBytes: 100},
+			Extent: &messages.Extent{
+				Volume: 1, Generation: 1, Offset: uint64(i) * 150, RecordBytes: 150, BodyBytes: 100,
+			},
 		})
 	}
 	d.Spawn("m", "rows", d.rows)
@@ -73,7 +80,10 @@ func (d *dump) rows(ctx *runtime.Context, msg any) {
 	find := m.Items[0].GetFindExtents()
 	if find == nil {
 		d.Status.Applied = d.Applied
-		ctx.Reply(&messages.LookupReply{Header: messages.ReplyHeader(m.Header), Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_Status{Status: d.Status}}}})
+		ctx.Reply(&messages.LookupReply{
+			Header:  messages.ReplyHeader(m.Header),
+			Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_Status{Status: d.Status}}},
+		})
 		return
 	}
 	d.walks++
@@ -84,14 +94,19 @@ func (d *dump) rows(ctx *runtime.Context, msg any) {
 	if at+100 < len(d.left) {
 		page.Next = fmt.Sprint(at + 100)
 	}
-	ctx.Reply(&messages.LookupReply{Header: messages.ReplyHeader(m.Header), Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_FindExtents{FindExtents: page}}}})
+	ctx.Reply(&messages.LookupReply{
+		Header:  messages.ReplyHeader(m.Header),
+		Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_FindExtents{FindExtents: page}}},
+	})
 }
 
 func (d *dump) repair(ctx *runtime.Context, msg any) {
 	if m, ok := msg.(*messages.AskBandwidth); ok {
 		d.asked = append(d.asked, m)
 		if d.grant {
-			ctx.Reply(&messages.BandwidthGranted{Header: messages.ReplyHeader(m.Header), Job: m.Job, Bytes: m.Bytes, Volume: m.Volume})
+			ctx.Reply(&messages.BandwidthGranted{
+				Header: messages.ReplyHeader(m.Header), Job: m.Job, Bytes: m.Bytes, Volume: m.Volume,
+			})
 		}
 	}
 }
@@ -103,16 +118,21 @@ func (d *dump) worker(node string) mastertest.Func {
 			assert.Equal(d.T, "w-1", node, "only a verified copy is read")
 			d.reads = append(d.reads, m.Extent.Offset/150)
 			if d.readFails {
-				ctx.Reply(&messages.ReadExtentReply{Header: messages.ReplyHeader(m.Header), Node: node, Error: &messages.Error{Code: "corrupt"}})
+				ctx.Reply(&messages.ReadExtentReply{
+					Header: messages.ReplyHeader(m.Header), Node: node, Error: &messages.Error{Code: "corrupt"},
+				})
 				return
 			}
 			d.under++
 			d.most = max(d.most, d.under)
-			ctx.Reply(&messages.ReadExtentReply{Header: messages.ReplyHeader(m.Header), Body: make([]byte, m.To-m.From), Node: node})
+			ctx.Reply(&messages.ReadExtentReply{
+				Header: messages.ReplyHeader(m.Header), Body: make([]byte, m.To-m.From), Node: node,
+			})
 		case *messages.CheckCopy:
 			d.checks++
 		case *messages.DropCopy:
-			d.deleted = append(d.deleted, fmt.Sprintf("%d.%d on %s, dropped: %v", m.Volume, m.ReplicaGen, node, d.dropped()))
+			d.deleted = append(d.deleted,
+				fmt.Sprintf("%d.%d on %s, dropped: %v", m.Volume, m.ReplicaGen, node, d.dropped()))
 		case *messages.ReportVolumes:
 			d.reports++
 			assert.EqualValues(d.T, 7, m.Header.EpochTerm)
@@ -120,7 +140,9 @@ func (d *dump) worker(node string) mastertest.Func {
 			if d.lagging--; d.lagging >= 0 {
 				report.Watermark = 10
 			}
-			ctx.Reply(&messages.ReportVolumesReply{Header: messages.ReplyHeader(m.Header), Node: node, Volumes: []*messages.VolumeReport{report}})
+			ctx.Reply(&messages.ReportVolumesReply{
+				Header: messages.ReplyHeader(m.Header), Node: node, Volumes: []*messages.VolumeReport{report},
+			})
 		}
 	}
 }
@@ -134,10 +156,13 @@ func (d *dump) primary(ctx *runtime.Context, msg any) {
 	item := m.Items[0]
 	assert.Zero(d.T, item.Session)
 	d.end += 150
-	ctx.Reply(&messages.AppendRecordsReply{Header: messages.ReplyHeader(m.Header), Volume: 9, Items: []*messages.AppendedItem{{
-		Item: item.Item, DurableOn: []string{"w-1"}, InSync: []string{"w-1"},
-		Extent: &messages.Extent{Volume: 9, Generation: 4, Offset: d.end - 150, RecordBytes: 150, BodyBytes: uint64(len(item.Body))},
-	}}})
+	ctx.Reply(&messages.AppendRecordsReply{Header: messages.ReplyHeader(m.Header), Volume: 9,
+		Items: []*messages.AppendedItem{{
+			Item: item.Item, DurableOn: []string{"w-1"}, InSync: []string{"w-1"},
+			Extent: &messages.Extent{
+				Volume: 9, Generation: 4, Offset: d.end - 150, RecordBytes: 150, BodyBytes: uint64(len(item.Body)),
+			},
+		}}})
 }
 
 // commits grants volume 9 and does to the rows what apply would.
@@ -178,7 +203,9 @@ func TestCompactor_MovesEverythingOnceEveryMemberHasItAndDropsTheVolume(t *testi
 	assert.GreaterOrEqual(t, len(d.asked), 30, "each read waits for its turn")
 	last := d.Logged[len(d.Logged)-1]
 	assert.NotNil(t, last.GetDropVolume())
-	assert.ElementsMatch(t, []string{"1.11 on w-1, dropped: true", "1.12 on w-2, dropped: true"}, d.deleted, "their space is free at once")
+	assert.ElementsMatch(t, []string{
+		"1.11 on w-1, dropped: true", "1.12 on w-2, dropped: true",
+	}, d.deleted, "their space is free at once")
 }
 
 func TestCompactor_HasABoundedNumberUnderWay(t *testing.T) {

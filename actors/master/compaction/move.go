@@ -116,14 +116,17 @@ func (c *Compactor) tellUnread(ctx *runtime.Context, m *move) {
 	if !rules.Damaged(c.rows[at.Extent.Volume]) {
 		return
 	}
-	ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), &messages.FileUnread{Volume: at.Extent.Volume, Tenant: at.Tenant, Path: at.Path, Version: at.Version})
+	ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), &messages.FileUnread{
+		Volume: at.Extent.Volume, Tenant: at.Tenant, Path: at.Path, Version: at.Version,
+	})
 	if !c.told[at.Version] {
 		if len(c.told) >= maxTold {
 			clear(c.told)
 		}
 		c.told[at.Version] = true
 		ctx.Log().Error("a piece of a file has no readable copy; delete the file or store it again",
-			"tenant", at.Tenant, "path", at.Path, "version", at.Version, "volume", at.Extent.Volume, "offset", at.Extent.Offset)
+			"tenant", at.Tenant, "path", at.Path, "version", at.Version, "volume", at.Extent.Volume,
+			"offset", at.Extent.Offset)
 	}
 }
 
@@ -146,7 +149,9 @@ func (c *Compactor) onRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	c.to(ctx, m, moveBeginning)
 	ctx.Request(ctx.Runtime().Local(c.cfg.CoordinatorPath), &messages.Begin{
 		Header: &messages.Header{Request: m.id},
-		Items:  []*messages.BeginItem{{Item: m.id, Tier: m.tier, Bytes: uint64(len(m.body)), Tenant: m.named.Tenant, Reserved: true}},
+		Items: []*messages.BeginItem{
+			{Item: m.id, Tier: m.tier, Bytes: uint64(len(m.body)), Tenant: m.named.Tenant, Reserved: true},
+		},
 	})
 }
 
@@ -165,13 +170,14 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 		}
 		m.members = g.Members
 		c.to(ctx, m, moveAppending)
-		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), c.cfg.VolumePath(g.Volume, g.Generation)), &messages.AppendRecords{
-			Header: &messages.Header{Request: m.id}, Volume: g.Volume, Generation: g.Generation,
-			Items: []*messages.AppendItem{{
-				Item: m.id, Tenant: m.named.Tenant, Path: m.named.Path, Sequence: max(m.named.Version, m.named.Upload),
-				Part: uint32(m.named.Position), Body: m.body,
-			}},
-		})
+		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), c.cfg.VolumePath(g.Volume, g.Generation)),
+			&messages.AppendRecords{
+				Header: &messages.Header{Request: m.id}, Volume: g.Volume, Generation: g.Generation,
+				Items: []*messages.AppendItem{{
+					Item: m.id, Tenant: m.named.Tenant, Path: m.named.Path,
+					Sequence: max(m.named.Version, m.named.Upload), Part: uint32(m.named.Position), Body: m.body,
+				}},
+			})
 	}
 }
 
@@ -199,15 +205,16 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 	}
 	c.to(ctx, m, moveCommitting)
 	n := m.named
-	m.proposal = c.Propose(ctx, &messages.Command{Kind: &messages.Command_MoveExtents{MoveExtents: &messages.MoveExtents{
-		Tenant: n.Tenant, Path: n.Path, Version: n.Version, Upload: n.Upload,
-		Moves: []*messages.ExtentMove{{Position: n.Position, From: n.Extent, To: m.extent}},
-	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if c.pass != nil && !o.Dropped {
-			c.pass.moved++ // a refusal counts too: the file has changed meanwhile
-		}
-		c.end(ctx, m)
-	})
+	m.proposal = c.Propose(ctx,
+		&messages.Command{Kind: &messages.Command_MoveExtents{MoveExtents: &messages.MoveExtents{
+			Tenant: n.Tenant, Path: n.Path, Version: n.Version, Upload: n.Upload,
+			Moves: []*messages.ExtentMove{{Position: n.Position, From: n.Extent, To: m.extent}},
+		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+			if c.pass != nil && !o.Dropped {
+				c.pass.moved++ // a refusal counts too: the file has changed meanwhile
+			}
+			c.end(ctx, m)
+		})
 }
 
 // prove requests the watermarks of the members that have not confirmed the record.
@@ -216,7 +223,9 @@ func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 	for _, node := range m.members {
 		if !slices.Contains(m.proven, node) {
 			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.WorkerPath), &messages.ReportVolumes{
-				Header:  &messages.Header{Request: m.id, EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term},
+				Header: &messages.Header{
+					Request: m.id, EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term,
+				},
 				Volumes: []uint64{m.extent.Volume},
 			})
 		}
@@ -230,7 +239,8 @@ func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply)
 		return
 	}
 	for _, v := range r.Volumes {
-		if v.Volume == m.extent.Volume && v.Generation == m.extent.Generation && v.Watermark >= m.extent.Offset+m.extent.RecordBytes && !slices.Contains(m.proven, r.Node) {
+		if v.Volume == m.extent.Volume && v.Generation == m.extent.Generation &&
+			v.Watermark >= m.extent.Offset+m.extent.RecordBytes && !slices.Contains(m.proven, r.Node) {
 			m.proven = append(slices.Clone(m.proven), r.Node)
 			if len(m.proven) >= len(m.members) {
 				c.proceed(ctx, m)

@@ -72,7 +72,8 @@ func (c *Compactor) goOn(ctx *runtime.Context) {
 		c.next++
 		p.page, p.pageAt = c.next, ctx.Now()
 		ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), &messages.Lookup{
-			Header: &messages.Header{Request: p.page}, MinApplied: c.applied, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_FindExtents{
+			Header: &messages.Header{Request: p.page}, MinApplied: c.applied,
+			Items: []*messages.LookupItem{{Kind: &messages.LookupItem_FindExtents{
 				FindExtents: &messages.FindExtents{Volumes: p.volumes, After: p.after, Rows: passRows},
 			}}},
 		})
@@ -83,7 +84,8 @@ func (c *Compactor) goOn(ctx *runtime.Context) {
 
 // room reports whether the next move may start.
 func (p *pass) room() bool {
-	if len(p.found) == 0 || len(p.moves) >= passMoves || p.bytes > 0 && p.bytes+p.found[0].Extent.GetBodyBytes() > passBytes {
+	if len(p.found) == 0 || len(p.moves) >= passMoves ||
+		p.bytes > 0 && p.bytes+p.found[0].Extent.GetBodyBytes() > passBytes {
 		return false
 	}
 	waiting := 0

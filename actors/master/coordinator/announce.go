@@ -46,7 +46,8 @@ func (c *Coordinator) judgeReady(ctx *runtime.Context) {
 func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int) *messages.MasterReady {
 	m := &messages.MasterReady{
 		Node: string(ctx.Runtime().Node()), EpochGeneration: c.Cluster.GetGeneration(), EpochTerm: c.cfg.Term,
-		Ready: c.ready, Reason: c.reason, Cluster: c.Cluster, Address: ctx.Runtime().Address(), Incarnation: ctx.Runtime().Incarnation(),
+		Ready: c.ready, Reason: c.reason, Cluster: c.Cluster, Address: ctx.Runtime().Address(),
+		Incarnation: ctx.Runtime().Incarnation(),
 	}
 	m.Capacity, m.Roster, m.RosterAfter = c.capacity(), c.roster.Newest(), after
 	m.Silent, m.SilentWorkers = c.silent(ctx.Now())
@@ -67,7 +68,8 @@ func (c *Coordinator) silent(now time.Time) (named []string, count uint32) {
 		return nil, 0
 	}
 	for i, node := range c.Nodes {
-		if c.Rows[i].State == messages.WorkerState_LEFT || c.Space[node] != nil && now.Sub(c.Space[node].At) < silentFor {
+		if c.Rows[i].State == messages.WorkerState_LEFT ||
+			c.Space[node] != nil && now.Sub(c.Space[node].At) < silentFor {
 			continue
 		}
 		if count++; len(named) < workers.MaxNamed {

@@ -77,8 +77,10 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 	r, _, other := coordinated(t, 2)
 	host := r.World.Node("w-1").Runtime().(runtime.Host)
 	for _, c := range []*messages.CapacityReport{
-		{Node: "w-1", DiskType: "ssd", TotalBytes: 100, UsedBytes: 30, FreeBytes: 70, WritableBytes: 60, AcceptsWrites: true},
-		{Node: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 10, FreeBytes: 40, WritableBytes: 35, AcceptsWrites: true},
+		{Node: "w-1", DiskType: "ssd", TotalBytes: 100, UsedBytes: 30, FreeBytes: 70, WritableBytes: 60,
+			AcceptsWrites: true},
+		{Node: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 10, FreeBytes: 40, WritableBytes: 35,
+			AcceptsWrites: true},
 		{Node: "m", DiskType: "hdd", TotalBytes: 10, UsedBytes: 10, Failing: "it hangs"},
 		{Node: "stranger", DiskType: "hdd", TotalBytes: 1000},
 	} {
@@ -97,7 +99,9 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 	assert.Equal(t, []string{"m (it hangs)"}, m.Capacity[0].FailingDisks)
 	assert.Empty(t, m.Capacity[1].FailingDisks)
 
-	host.System().Root.Send(host.Peer("m", "coordinator"), &messages.CapacityReport{Node: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 50})
+	host.System().Root.Send(host.Peer("m", "coordinator"), &messages.CapacityReport{
+		Node: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 50,
+	})
 	r.World.Run(2 * r.cfg.MasterInterval)
 	m = (*other)[len(*other)-1]
 	require.Len(t, m.Capacity, 3)

@@ -29,7 +29,9 @@ type gathering struct {
 
 // choose returns the index in open of the volume for one write: that of its batch, else the one that takes small
 // writes, else the least loaded one.
-func (c *Coordinator) choose(now time.Time, open []placement.Open, item *messages.BeginItem, batch uint64) (index int, ok bool) {
+func (c *Coordinator) choose(
+	now time.Time, open []placement.Open, item *messages.BeginItem, batch uint64,
+) (index int, ok bool) {
 	if i, ok := placement.Together(open, batch, item.Avoid); ok {
 		return i, true
 	}

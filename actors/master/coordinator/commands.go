@@ -46,16 +46,24 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	to, now, bytes := ctx.Sender(), ctx.Now(), 0
 	for _, cmd := range admitted(ctx, m) {
 		if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) {
-			ctx.Reply(&messages.CommitReply{Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{{Proposal: cmd.Proposal, Dropped: true}}})
+			ctx.Reply(&messages.CommitReply{
+				Header:   messages.ReplyHeader(m.Header),
+				Outcomes: []*messages.CommitOutcome{{Proposal: cmd.Proposal, Dropped: true}},
+			})
 			continue
 		}
 		own, refused := c.fit(cmd)
 		if refused != nil {
-			ctx.Reply(&messages.CommitReply{Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{{Proposal: cmd.Proposal, Result: refused}}})
+			ctx.Reply(&messages.CommitReply{
+				Header:   messages.ReplyHeader(m.Header),
+				Outcomes: []*messages.CommitOutcome{{Proposal: cmd.Proposal, Result: refused}},
+			})
 			continue
 		}
 		c.next++
-		c.proposals[c.next] = &proposal{to: to, id: cmd.Proposal, since: now, waits: waitsFor(cmd), effect: effectOf(cmd)}
+		c.proposals[c.next] = &proposal{
+			to: to, id: cmd.Proposal, since: now, waits: waitsFor(cmd), effect: effectOf(cmd),
+		}
 		c.arrived(cmd)
 		own = messages.CopyCommand(own)
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
@@ -76,7 +84,8 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 // catalog.CommonBelow uses it to find the files that two logs share.
 func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
-	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile, *messages.Command_MoveFile,
+	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile,
+		*messages.Command_MoveFile,
 		*messages.Command_ComposeFile, *messages.Command_ChangeVersion, *messages.Command_ChangeLink:
 		return c.Cluster.GetTerm() != c.cfg.Term
 	}
@@ -101,7 +110,9 @@ func (c *Coordinator) arrived(cmd *messages.Command) {
 }
 
 // Propose logs a command of the master itself and calls then with its outcome.
-func (c *Coordinator) Propose(ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome)) {
+func (c *Coordinator) Propose(
+	ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome),
+) {
 	cmd, refused := c.fit(cmd)
 	if refused != nil {
 		then(ctx, &messages.CommitOutcome{Result: refused})
@@ -111,7 +122,9 @@ func (c *Coordinator) Propose(ctx *runtime.Context, cmd *messages.Command, then 
 	c.proposals[c.next] = &proposal{since: ctx.Now(), then: then}
 	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next
 	cmd.ProposedUnixMs = ctx.WallClock().UnixMilli()
-	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{cmd}})
+	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.Propose{
+		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
+	})
 }
 
 func (c *Coordinator) onDropped(ctx *runtime.Context, m *messages.ProposeReply) {
@@ -177,7 +190,8 @@ func admitted(ctx *runtime.Context, m *messages.Commit) []*messages.Command {
 			continue
 		}
 		ctx.Reply(&messages.CommitReply{Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{{
-			Proposal: cmd.GetProposal(), Result: &messages.CommandResult{Code: string(model.CodeInvalidArgument), Message: why},
+			Proposal: cmd.GetProposal(),
+			Result:   &messages.CommandResult{Code: string(model.CodeInvalidArgument), Message: why},
 		}}})
 	}
 	return kept

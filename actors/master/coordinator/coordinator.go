@@ -93,8 +93,8 @@ func New(cfg Config) *Coordinator {
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant), quotas: newQuotas(),
 	}
 	c.volumes = volumes.New(volumes.Config{
-		Term: cfg.Term, CatalogPath: cfg.CatalogPath, WorkerPath: cfg.WorkerPath, MembershipPath: cfg.MembershipPath, RepairPath: cfg.RepairPath,
-		PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick,
+		Term: cfg.Term, CatalogPath: cfg.CatalogPath, WorkerPath: cfg.WorkerPath, MembershipPath: cfg.MembershipPath,
+		RepairPath: cfg.RepairPath, PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick,
 	}, c.View, c)
 	return c
 }

@@ -51,8 +51,10 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 		return
 	}
 	weights := placement.WeightsOf(c.Cluster.GetSettings())
-	r.WeightFree, r.WeightDisk, r.WeightLoad, r.WeightLatency = weights.Free, weights.Disk, weights.Load, weights.Latency
-	r.Copies = uint32(license.Of(c.Cluster.GetLicense()).Copies(t, tier.Wanted(c.Cluster.GetTiers(), t, int(c.Cluster.GetReplicationFactor()))))
+	r.WeightFree, r.WeightDisk, r.WeightLoad, r.WeightLatency =
+		weights.Free, weights.Disk, weights.Load, weights.Latency
+	r.Copies = uint32(license.Of(c.Cluster.GetLicense()).Copies(t,
+		tier.Wanted(c.Cluster.GetTiers(), t, int(c.Cluster.GetReplicationFactor()))))
 	open := make(map[string]int)
 	for _, row := range rows {
 		for _, member := range row.Members {
@@ -71,7 +73,9 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 		}
 		workers = append(workers, w.Worker)
 	}
-	req := placement.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies), Preference: tier.Preference(c.Cluster.GetTiers(), t)}
+	req := placement.Request{
+		Tier: t, Bytes: m.Bytes, Copies: int(r.Copies), Preference: tier.Preference(c.Cluster.GetTiers(), t),
+	}
 	var judged []placement.Judgement
 	fit, _ := c.withRoom(c.usable[t], &messages.BeginItem{Tier: m.Tier, Bytes: m.Bytes})
 	if i, ok := placement.Choose(fit, nil); ok {
@@ -82,7 +86,8 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 	}
 	for _, j := range judged {
 		r.Workers = append(r.Workers, &messages.JudgedWorker{
-			Node: j.Node, Free: j.Terms.Free, Disk: j.Terms.Disk, Load: j.Terms.Load, Latency: j.Terms.Latency, Score: j.Score,
+			Node: j.Node, Free: j.Terms.Free, Disk: j.Terms.Disk, Load: j.Terms.Load, Latency: j.Terms.Latency,
+			Score:   j.Score,
 			Refusal: string(j.Refusal), Detail: j.Detail, Chosen: uint32(j.Chosen), Open: uint32(j.Open),
 		})
 	}

@@ -16,7 +16,9 @@ type grant struct {
 }
 
 // grant chooses a volume for a write, or returns why there is none.
-func (c *Coordinator) grant(ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes) *messages.BeginGrant {
+func (c *Coordinator) grant(
+	ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes,
+) *messages.BeginGrant {
 	g := &messages.BeginGrant{Item: item.Item}
 	tier := model.Tier(item.Tier)
 	open, full := c.withRoom(c.usable[tier], item)
@@ -24,9 +26,11 @@ func (c *Coordinator) grant(ctx *runtime.Context, session uint64, item *messages
 	switch {
 	case ok && tier == model.TierCritical && c.standby.GetStanding() && !c.standby.GetInContact():
 		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin",
-			"the standby is out of contact, and tier 1 is not acknowledged without it; start it, or remove it from the cluster"))
+			"the standby is out of contact, and tier 1 is not acknowledged without it; "+
+				"start it, or remove it from the cluster"))
 	case ok && tier == model.TierCritical && c.awaitCopies(ctx.Now(), open[i].Volume):
-		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin", "a volume with more copies is being opened"))
+		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
+			"a volume with more copies is being opened"))
 	case ok:
 		c.take(tier, open[i].Volume, item.Bytes)
 		if item.Batch != 0 {
@@ -42,7 +46,8 @@ func (c *Coordinator) grant(ctx *runtime.Context, session uint64, item *messages
 		g.Error = messages.FromError(model.Errorf(model.CodeClusterFull, "begin",
 			"the disks are full %s; delete files or add space", c.FullUpTo()))
 	case c.AllFailing() != "":
-		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin", "no disk takes new content; that of %s", c.AllFailing()))
+		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin",
+			"no disk takes new content; that of %s", c.AllFailing()))
 	case c.short[tier] != "" && tier == model.TierCritical:
 		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin", "%s", c.short[tier]))
 	default:

@@ -101,7 +101,9 @@ func (c *Coordinator) settle(p *proposal, o *messages.CommitOutcome) {
 // onBegin grants each item a volume. Items of tenants with a limit wait until the catalog has answered how much the
 // tenant uses.
 func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
-	reply := &messages.BeginReply{Header: messages.ReplyHeader(m.Header), Grants: make([]*messages.BeginGrant, 0, len(m.Items))}
+	reply := &messages.BeginReply{
+		Header: messages.ReplyHeader(m.Header), Grants: make([]*messages.BeginGrant, 0, len(m.Items)),
+	}
 	waits, given := false, batchVolumes{}
 	for _, item := range m.Items {
 		switch {
@@ -109,15 +111,19 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 			reply.Grants = append(reply.Grants, c.room(ctx, m.Session, item, given))
 		case c.quotas.limited == nil:
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{Item: item.Item, Error: messages.FromError(
-				model.Errorf(model.CodeUnavailable, "begin", "the master has just started and does not know the tenants' limits yet"))})
+				model.Errorf(model.CodeUnavailable, "begin",
+					"the master has just started and does not know the tenants' limits yet"))})
 		case !c.quotas.limited[item.Tenant]:
 			reply.Grants = append(reply.Grants, c.room(ctx, m.Session, item, given))
 		case len(c.quotas.waiting) >= maxWaitingWrites:
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{Item: item.Item, Error: messages.FromError(
-				model.Errorf(model.CodeOverloaded, "begin", "%d writes of tenants with limits wait; try again", maxWaitingWrites))})
+				model.Errorf(model.CodeOverloaded, "begin",
+					"%d writes of tenants with limits wait; try again", maxWaitingWrites))})
 		default:
 			waits = true
-			c.quotas.waiting = append(c.quotas.waiting, waitingWrite{to: ctx.Sender(), header: m.Header, session: m.Session, item: item})
+			c.quotas.waiting = append(c.quotas.waiting, waitingWrite{
+				to: ctx.Sender(), header: m.Header, session: m.Session, item: item,
+			})
 		}
 	}
 	if len(reply.Grants) > 0 || !waits {
@@ -147,7 +153,8 @@ func (c *Coordinator) askQuota(ctx *runtime.Context) {
 func (c *Coordinator) askStand(ctx *runtime.Context, stand *messages.QuotaStand) (number uint64) {
 	c.next++
 	ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: c.next}, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_QuotaStand{QuotaStand: stand}}},
+		Header: &messages.Header{Request: c.next},
+		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_QuotaStand{QuotaStand: stand}}},
 	})
 	return c.next
 }
@@ -199,13 +206,17 @@ func (c *Coordinator) judgeWrites(ctx *runtime.Context, judged []waitingWrite, r
 		}
 		if r.Error != nil || i >= len(r.Writes) {
 			last.Grants = append(last.Grants, &messages.BeginGrant{Item: a.item.Item, Error: messages.FromError(
-				model.Errorf(model.CodeUnavailable, "begin", "the catalog does not know yet how much the tenant uses; try again"))})
+				model.Errorf(model.CodeUnavailable, "begin",
+					"the catalog does not know yet how much the tenant uses; try again"))})
 			continue
 		}
 		w := r.Writes[i]
 		held, err := c.quotas.ledger.Reserve(
 			quota.Account{Limited: w.Limited, LimitBytes: w.LimitBytes, UsedBytes: w.UsedBytes},
-			quota.Ask{Key: quota.Key{Session: a.session, Write: a.item.Write}, Tenant: a.item.Tenant, MoreBytes: w.MoreBytes, Upload: a.item.Upload},
+			quota.Ask{
+				Key: quota.Key{Session: a.session, Write: a.item.Write}, Tenant: a.item.Tenant, MoreBytes: w.MoreBytes,
+				Upload: a.item.Upload,
+			},
 			ctx.Now())
 		if err != nil {
 			last.Grants = append(last.Grants, &messages.BeginGrant{Item: a.item.Item, Error: messages.FromError(err)})
@@ -224,12 +235,15 @@ func (c *Coordinator) judgeWrites(ctx *runtime.Context, judged []waitingWrite, r
 
 // room grants a volume to an item. An item that only reserves gets none, and is refused if the disks cannot hold the
 // whole upload, so that a client does not send gigabytes in vain.
-func (c *Coordinator) room(ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes) *messages.BeginGrant {
+func (c *Coordinator) room(
+	ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes,
+) *messages.BeginGrant {
 	if item.ReserveOnly {
 		g := &messages.BeginGrant{Item: item.Item}
 		if free, known := c.Free(); known && item.WriteBytes > free {
 			g.Error = messages.FromError(model.Errorf(model.CodeClusterFull, "begin",
-				"the file has %d bytes, and all disks together can take %d; delete files or add space", item.WriteBytes, free))
+				"the file has %d bytes, and all disks together can take %d; delete files or add space",
+				item.WriteBytes, free))
 		}
 		return g
 	}
@@ -269,7 +283,9 @@ func (c *Coordinator) tendQuotas(ctx *runtime.Context) {
 
 // onDescribeReserved answers actors/master/quotas.
 func (c *Coordinator) onDescribeReserved(ctx *runtime.Context, m *messages.DescribeReserved) {
-	r := &messages.DescribeReservedReply{Header: messages.ReplyHeader(m.Header), ReservedBytes: make([]int64, 0, len(m.Tenants))}
+	r := &messages.DescribeReservedReply{
+		Header: messages.ReplyHeader(m.Header), ReservedBytes: make([]int64, 0, len(m.Tenants)),
+	}
 	for _, tenant := range m.Tenants {
 		r.ReservedBytes = append(r.ReservedBytes, c.quotas.ledger.Reserved(tenant))
 	}

@@ -11,9 +11,10 @@ import (
 )
 
 func TestCoordinator_AnUploadThatFitsNowhereIsRefusedWhenItIsAnnounced(t *testing.T) {
-	c := &Coordinator{View: &workers.View{Nodes: []string{"a", "b"}, Rows: []*messages.WorkerRow{{}, {}}, Space: map[string]*placement.Space{
-		"a": {Report: &messages.CapacityReport{TotalBytes: 100, WritableBytes: 40}},
-	}}}
+	c := &Coordinator{View: &workers.View{Nodes: []string{"a", "b"}, Rows: []*messages.WorkerRow{{}, {}},
+		Space: map[string]*placement.Space{
+			"a": {Report: &messages.CapacityReport{TotalBytes: 100, WritableBytes: 40}},
+		}}}
 	announce := func(bytes uint64) string {
 		return c.room(nil, 1, &messages.BeginItem{Item: 7, WriteBytes: bytes, ReserveOnly: true}, nil).Error.GetCode()
 	}

@@ -19,7 +19,8 @@ func (c *Coordinator) judgeDisks(ctx *runtime.Context) {
 			continue
 		}
 		disks = append(disks, health.DiskSpeed{
-			Node: node, DiskType: s.Report.DiskType, Sync: time.Duration(s.Report.SyncMicros) * time.Microsecond, Age: ctx.Now().Sub(s.At),
+			Node: node, DiskType: s.Report.DiskType, Sync: time.Duration(s.Report.SyncMicros) * time.Microsecond,
+			Age: ctx.Now().Sub(s.At),
 		})
 	}
 	c.Slow.Judge(disks, ctx.Now())
@@ -31,7 +32,9 @@ func (c *Coordinator) judgeDisks(ctx *runtime.Context) {
 	}
 	for _, node := range slow {
 		if !slices.Contains(c.slowNodes, node) {
-			ctx.Log().Warn("a disk is much slower than the others; new content goes elsewhere if enough workers are left", "worker", node, "reason", c.Slow.Reason(node))
+			ctx.Log().Warn(
+				"a disk is much slower than the others; new content goes elsewhere if enough workers are left",
+				"worker", node, "reason", c.Slow.Reason(node))
 		}
 	}
 	for _, node := range c.slowNodes {

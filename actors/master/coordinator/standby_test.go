@@ -19,9 +19,12 @@ func TestCoordinator_HoldsADropBackUntilTheStandbyKnowsWhy(t *testing.T) {
 		"the log has not said whether there is one": {nil, 10, true},
 		"nothing was seen applied yet":              {&messages.StandbyMatch{}, 0, true},
 		"there is none":                             {&messages.StandbyMatch{}, 10, false},
-		"it is behind":                              {&messages.StandbyMatch{Standing: true, InContact: true, Match: 9}, 10, true},
-		"it is as far":                              {&messages.StandbyMatch{Standing: true, InContact: true, Match: 10}, 10, false},
-		"it is away":                                {&messages.StandbyMatch{Standing: true, Match: 10}, 10, true},
+		"it is behind": {&messages.StandbyMatch{Standing: true, InContact: true, Match: 9},
+			10, true},
+		"it is as far": {&messages.StandbyMatch{
+			Standing: true, InContact: true, Match: 10,
+		}, 10, false},
+		"it is away": {&messages.StandbyMatch{Standing: true, Match: 10}, 10, true},
 	} {
 		coordinator := &Coordinator{standby: c.standby, newest: c.newest}
 		assert.Equal(t, c.soon, coordinator.tooSoon(drop), name)

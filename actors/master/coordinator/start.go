@@ -63,14 +63,18 @@ func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 		cmd = &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: c.cfg.Bootstrap}}
 	case c.Cluster.Generation < c.cfg.Generation:
 		cmd = &messages.Command{Kind: &messages.Command_RaiseGeneration{
-			RaiseGeneration: &messages.RaiseGeneration{Generation: c.cfg.Generation, Fork: c.cfg.Fork, Node: node, Superseded: c.cfg.Superseded},
+			RaiseGeneration: &messages.RaiseGeneration{
+				Generation: c.cfg.Generation, Fork: c.cfg.Fork, Node: node, Superseded: c.cfg.Superseded,
+			},
 		}}
 	case c.Cluster.Term != c.cfg.Term || c.Cluster.Master != node:
 		c.Propose(ctx, &messages.Command{Kind: &messages.Command_RegisterWorker{
 			RegisterWorker: &messages.RegisterWorker{Node: node, Worker: c.cfg.Worker},
 		}}, func(*runtime.Context, *messages.CommitOutcome) {})
 		cmd = &messages.Command{Kind: &messages.Command_MasterStarted{
-			MasterStarted: &messages.MasterStarted{Node: node, Term: c.cfg.Term, Generation: c.Cluster.Generation, Skip: 1 + ctx.Rand()%catalog.MaxSkip},
+			MasterStarted: &messages.MasterStarted{
+				Node: node, Term: c.cfg.Term, Generation: c.Cluster.Generation, Skip: 1 + ctx.Rand()%catalog.MaxSkip,
+			},
 		}}
 		cmd.GetMasterStarted().Election = c.cfg.Election
 	default:

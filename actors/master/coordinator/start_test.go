@@ -20,16 +20,18 @@ func TestCoordinator_ChangesFilesOnlyOnceItsStartIsInTheLog(t *testing.T) {
 	r.Spawn("m", "gateway", func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *messages.DeleteFile:
-			ctx.Request(ctx.Runtime().Local("coordinator"), &messages.Commit{Header: &messages.Header{}, Commands: []*messages.Command{
-				{Proposal: 1, Kind: &messages.Command_DeleteFile{DeleteFile: m}},
-			}})
+			ctx.Request(ctx.Runtime().Local("coordinator"), &messages.Commit{Header: &messages.Header{},
+				Commands: []*messages.Command{
+					{Proposal: 1, Kind: &messages.Command_DeleteFile{DeleteFile: m}},
+				}})
 		case *messages.CommitReply:
 			dropped = append(dropped, m.Outcomes[0].Dropped)
 		}
 	})
 	remove := func() (logged bool) {
 		r.Logged = nil
-		r.World.Node("m").Runtime().(runtime.Host).System().Root.Send(r.World.Node("m").Runtime().Local("gateway"), &messages.DeleteFile{Path: "/a"})
+		r.World.Node("m").Runtime().(runtime.Host).System().Root.Send(r.World.Node("m").Runtime().Local("gateway"),
+			&messages.DeleteFile{Path: "/a"})
 		r.World.Run(10 * time.Millisecond)
 		return slices.ContainsFunc(r.Logged, func(c *messages.Command) bool { return c.GetDeleteFile() != nil })
 	}

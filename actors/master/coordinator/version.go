@@ -27,10 +27,13 @@ func (c *Coordinator) raiseVersion(ctx *runtime.Context) {
 	if !c.ready || !stand.Due(c.Cluster.GetSettings()) {
 		return
 	}
-	c.Propose(ctx, &messages.Command{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: stand.Known}}},
+	c.Propose(ctx, &messages.Command{Kind: &messages.Command_RaiseVersion{
+		RaiseVersion: &messages.RaiseVersion{Version: stand.Known},
+	}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			if o.Result.GetCreated() {
-				ctx.Log().Info("all nodes are upgraded; the cluster works as a newer version, and no node can go back to an older program", "version", stand.Known)
+				ctx.Log().Info("all nodes are upgraded; the cluster works as a newer version, "+
+					"and no node can go back to an older program", "version", stand.Known)
 			}
 		})
 }

@@ -44,10 +44,14 @@ func (f Func) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 // starts some. Fakes named "catalog" and "log" run on "m".
 func New(t *testing.T, workers int) *Rig {
 	r := &Rig{
-		T: t, World: sim.NewWorld(1, sim.Options{}), Conf: &raftpb.ConfState{Voters: []uint64{1}}, Refuse: make(map[string]string),
+		T: t, World: sim.NewWorld(1, sim.Options{}), Conf: &raftpb.ConfState{Voters: []uint64{1}},
+		Refuse: make(map[string]string),
 		Status: &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{
-			ClusterId: "c", Generation: Generation, Term: Term, Master: "m", ReplicationFactor: 2, Settings: &messages.Settings{WarnUsedShare: 0.8},
-			License: &messages.LicenseRow{Id: "l", Level: "enterprise", ExpiresUnixMs: math.MaxInt64, SeenUnixMs: math.MaxInt64 - 1},
+			ClusterId: "c", Generation: Generation, Term: Term, Master: "m", ReplicationFactor: 2,
+			Settings: &messages.Settings{WarnUsedShare: 0.8},
+			License: &messages.LicenseRow{
+				Id: "l", Level: "enterprise", ExpiresUnixMs: math.MaxInt64, SeenUnixMs: math.MaxInt64 - 1,
+			},
 		}},
 	}
 	r.AddRow("m", 1)
@@ -78,7 +82,8 @@ func (r *Rig) Start(node, path string, producer runtime.Producer) {
 func (r *Rig) AddRow(node string, raftID uint64) *messages.WorkerRow {
 	r.Applied++
 	row := &messages.WorkerRow{
-		Address: node, DiskType: "ssd", Incarnation: 5, RaftId: raftID, State: messages.WorkerState_HEALTHY, RegisteredAt: r.Applied, ChangedAt: r.Applied,
+		Address: node, DiskType: "ssd", Incarnation: 5, RaftId: raftID, State: messages.WorkerState_HEALTHY,
+		RegisteredAt: r.Applied, ChangedAt: r.Applied,
 	}
 	r.insert(node, row)
 	return row
@@ -98,7 +103,10 @@ func (r *Rig) Row(node string) *messages.WorkerRow {
 func (r *Rig) Catalog(ctx *runtime.Context, msg any) {
 	if m, ok := msg.(*messages.Lookup); ok {
 		r.Status.Applied = r.Applied
-		ctx.Reply(&messages.LookupReply{Header: messages.ReplyHeader(m.Header), Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_Status{Status: r.Status}}}})
+		ctx.Reply(&messages.LookupReply{
+			Header:  messages.ReplyHeader(m.Header),
+			Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_Status{Status: r.Status}}},
+		})
 	}
 }
 
@@ -138,7 +146,9 @@ func (r *Rig) Coordinator(ctx *runtime.Context, msg any) {
 		if change := cmd.GetChangeWorkerState(); change != nil {
 			r.Row(change.Node).State = change.To
 		}
-		reply.Outcomes = append(reply.Outcomes, &messages.CommitOutcome{Proposal: cmd.Proposal, Result: result, Index: r.Applied})
+		reply.Outcomes = append(reply.Outcomes, &messages.CommitOutcome{
+			Proposal: cmd.Proposal, Result: result, Index: r.Applied,
+		})
 	}
 	ctx.Reply(reply)
 }
@@ -158,5 +168,6 @@ func (r *Rig) register(reg *messages.RegisterWorker) {
 // insert keeps the order of nodes, as the catalog does.
 func (r *Rig) insert(node string, row *messages.WorkerRow) {
 	i, _ := slices.BinarySearch(r.Status.WorkerNodes, node)
-	r.Status.WorkerNodes, r.Status.Workers = slices.Insert(r.Status.WorkerNodes, i, node), slices.Insert(r.Status.Workers, i, row)
+	r.Status.WorkerNodes, r.Status.Workers =
+		slices.Insert(r.Status.WorkerNodes, i, node), slices.Insert(r.Status.Workers, i, row)
 }

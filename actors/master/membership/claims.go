@@ -50,8 +50,10 @@ func (ms *Membership) askFirst(ctx *runtime.Context, node, address string, who *
 	}
 	who.number, who.to = ctx.Rand(), ctx.Sender()
 	ms.claims[node] = who
-	ctx.Log().Warn("a node id is claimed by another process; the known address is asked", "worker", node, "known", address, "claimed", who.claim.Address)
-	ctx.Request(ctx.Runtime().PeerAt(address, ms.cfg.MemberPath), &messages.AreYouThere{Header: &messages.Header{Request: who.number}})
+	ctx.Log().Warn("a node id is claimed by another process; the known address is asked", "worker", node,
+		"known", address, "claimed", who.claim.Address)
+	ctx.Request(ctx.Runtime().PeerAt(address, ms.cfg.MemberPath),
+		&messages.AreYouThere{Header: &messages.Header{Request: who.number}})
 	ctx.After(min(claimPatience, 2*ms.cfg.HeartbeatInterval), claimDue{node, who.number})
 }
 
@@ -82,7 +84,8 @@ func (ms *Membership) onIAmHere(ctx *runtime.Context, m *messages.IAmHere) {
 }
 
 func inUse(node, address string) *model.Error {
-	return model.Errorf(model.CodeConflict, "join", "the node id %s is in use at %s: the data directory was copied; start with an empty one", node, address)
+	return model.Errorf(model.CodeConflict, "join",
+		"the node id %s is in use at %s: the data directory was copied; start with an empty one", node, address)
 }
 
 // onClaimDue accepts a claimant if no process has answered at the known address.

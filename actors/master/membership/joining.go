@@ -19,7 +19,8 @@ func (ms *Membership) onHeartbeat(ctx *runtime.Context, m *messages.Heartbeat) {
 	row := ms.row(m.Node)
 	if row.GetState() == messages.WorkerState_LEFT {
 		ms.refuseBeat(ctx, ctx.Sender(), m, model.Errorf(model.CodeConflict, "heartbeat",
-			"the worker %s has left this cluster for good; start it with an empty data directory, as a new worker", m.Node))
+			"the worker %s has left this cluster for good; start it with an empty data directory, as a new worker",
+			m.Node))
 		return
 	}
 	if id := ms.cluster.GetClusterId(); id != "" && m.ClusterId != id {
@@ -30,7 +31,8 @@ func (ms *Membership) onHeartbeat(ctx *runtime.Context, m *messages.Heartbeat) {
 	switch known := ms.knownAs(m.Node); health.JudgeClaim(known, claim) {
 	case health.Refuse:
 		ms.refuseBeat(ctx, ctx.Sender(), m, model.Errorf(model.CodeConflict, "heartbeat",
-			"another process uses the identity %s (incarnation %d): the data directory was copied, or this is an old process; it ends", m.Node, known.Incarnation))
+			"another process uses the identity %s (incarnation %d): the data directory was copied, "+
+				"or this is an old process; it ends", m.Node, known.Incarnation))
 	case health.Ask, health.Confirm:
 		ms.askFirst(ctx, m.Node, known.Address, &claimant{claim: claim, beat: m})
 	default:
@@ -44,11 +46,13 @@ func (ms *Membership) takeBeat(ctx *runtime.Context, to *actor.PID, m *messages.
 	row, now := ms.row(m.Node), ctx.Now()
 	ms.beats[m.Node], ms.heardAt[m.Node] = m, now
 	ms.tracker.Heard(m.Node, now)
-	if row == nil || row.Incarnation != m.Incarnation || row.Address != m.Address || row.DiskType != m.Worker.GetDiskType() || row.RaftId != m.Worker.GetRaftId() {
+	if row == nil || row.Incarnation != m.Incarnation || row.Address != m.Address ||
+		row.DiskType != m.Worker.GetDiskType() || row.RaftId != m.Worker.GetRaftId() {
 		ms.register(ctx, m.Node, m.Worker)
 	}
 	if micros := median(m.Latency); micros > 0 {
-		ctx.Send(ctx.Runtime().Local(ms.cfg.CoordinatorPath), &messages.WorkerLatency{Node: m.Node, Micros: micros, Ways: m.Latency})
+		ctx.Send(ctx.Runtime().Local(ms.cfg.CoordinatorPath),
+			&messages.WorkerLatency{Node: m.Node, Micros: micros, Ways: m.Latency})
 	}
 	if m.Capacity.GetFailing() != "" {
 		// The worker may be unable to send its report itself, because it cannot make this master's epoch durable.
@@ -63,8 +67,10 @@ func (ms *Membership) takeBeat(ctx *runtime.Context, to *actor.PID, m *messages.
 
 func (ms *Membership) ack(ctx *runtime.Context, m *messages.Heartbeat) *messages.HeartbeatAck {
 	return &messages.HeartbeatAck{
-		Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()), EpochGeneration: ms.cluster.GetGeneration(),
-		EpochTerm: ms.cfg.Term, Sequence: m.Sequence, IntervalMs: ms.cfg.HeartbeatInterval.Milliseconds(), Boot: m.Boot,
+		Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()),
+		EpochGeneration: ms.cluster.GetGeneration(),
+		EpochTerm:       ms.cfg.Term, Sequence: m.Sequence,
+		IntervalMs: ms.cfg.HeartbeatInterval.Milliseconds(), Boot: m.Boot,
 	}
 }
 
@@ -102,13 +108,15 @@ func (ms *Membership) onGreet(ctx *runtime.Context, m *messages.Greet) {
 // foreign returns the error for a node of another cluster. A node that lost its directory and was started without
 // --join founds a cluster of its own, at an address that is known here.
 func foreign(node, theirs, ours string) error {
-	return model.Errorf(model.CodeConflict, "join", "%s belongs to cluster %s and this is cluster %s; start it with an empty data directory", node, theirs, ours)
+	return model.Errorf(model.CodeConflict, "join",
+		"%s belongs to cluster %s and this is cluster %s; start it with an empty data directory", node, theirs, ours)
 }
 
 // takeIn registers a node, or answers at once if its row is up to date.
 func (ms *Membership) takeIn(ctx *runtime.Context, to *actor.PID, m *messages.Greet) {
 	row := ms.row(m.Node)
-	if row != nil && row.State != messages.WorkerState_LEFT && row.Incarnation == m.Incarnation && row.Address == m.Address && row.RaftId == m.RaftId {
+	if row != nil && row.State != messages.WorkerState_LEFT && row.Incarnation == m.Incarnation &&
+		row.Address == m.Address && row.RaftId == m.RaftId {
 		ctx.Send(to, ms.greetReply(ctx, m, nil))
 		return
 	}
@@ -122,8 +130,10 @@ func (ms *Membership) takeIn(ctx *runtime.Context, to *actor.PID, m *messages.Gr
 func (ms *Membership) greetReply(ctx *runtime.Context, m *messages.Greet, err error) *messages.GreetReply {
 	r := &messages.GreetReply{
 		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), ClusterId: ms.cluster.GetClusterId(),
-		Generation: ms.cluster.GetGeneration(), Fork: ms.cluster.GetFork(), Node: string(ctx.Runtime().Node()), Address: ctx.Runtime().Address(),
-		Incarnation: ctx.Runtime().Incarnation(), Master: string(ctx.Runtime().Node()), EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term,
+		Generation: ms.cluster.GetGeneration(), Fork: ms.cluster.GetFork(), Node: string(ctx.Runtime().Node()),
+		Address:     ctx.Runtime().Address(),
+		Incarnation: ctx.Runtime().Incarnation(), Master: string(ctx.Runtime().Node()),
+		EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term,
 		Accepted: err == nil, Boot: m.Boot,
 	}
 	// These are enough to begin with: voters, learners, and a few others from a random place in the list. The node
@@ -158,7 +168,8 @@ func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.
 			ctx.Log().Warn("a node was not registered", "worker", node, "error", err)
 		}
 		if dc, stays := o.Result.GetDetails()[catalog.DetailKeptDC]; stays && err == nil {
-			ctx.Log().Warn("a worker came back with the label of another datacenter, which the licence does not allow; it stays where it was until all workers come with that label",
+			ctx.Log().Warn("a worker came back with the label of another datacenter, which the licence does not "+
+				"allow; it stays where it was until all workers come with that label",
 				"worker", node, "dc", dc, "asked", row.Dc)
 		}
 		if g := ms.greets[node]; g != nil {

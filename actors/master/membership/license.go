@@ -37,7 +37,9 @@ func (ms *Membership) judgeLicense(ctx *runtime.Context, now time.Time) {
 		return
 	}
 	ms.deciding[key] = now
-	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_NoteLicenseTime{NoteLicenseTime: &messages.NoteLicenseTime{AtUnixMs: clock.UnixMilli()}}},
+	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_NoteLicenseTime{
+		NoteLicenseTime: &messages.NoteLicenseTime{AtUnixMs: clock.UnixMilli()},
+	}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			delete(ms.deciding, key)
 			if !propose.TookEffect(ctx, "note the time", o) {
@@ -45,7 +47,8 @@ func (ms *Membership) judgeLicense(ctx *runtime.Context, now time.Time) {
 			}
 			switch ended := clock.UnixMilli() >= row.ExpiresUnixMs; {
 			case ended && !row.Expired:
-				ctx.Log().Warn("the licence has expired; the cluster works at the level free", "license", row.Id, "level", row.Level)
+				ctx.Log().Warn("the licence has expired; the cluster works at the level free", "license", row.Id,
+					"level", row.Level)
 			case !ended && row.Expired:
 				ctx.Log().Warn("the licence is valid again: it had expired only because clocks were wrong",
 					"license", row.Id, "level", row.Level)
@@ -96,7 +99,8 @@ type installing struct {
 func (ms *Membership) onInstallLicense(ctx *runtime.Context, m *messages.InstallLicense) {
 	w := installing{to: ctx.Sender(), m: m}
 	if len(ms.installs) >= maxInstalls {
-		w.answer(ctx, false, model.Errorf(model.CodeOverloaded, "install licence", "%d licences are being installed already; try again", maxInstalls))
+		w.answer(ctx, false, model.Errorf(model.CodeOverloaded, "install licence",
+			"%d licences are being installed already; try again", maxInstalls))
 		return
 	}
 	ms.installs = append(ms.installs, w)
@@ -121,17 +125,21 @@ func (ms *Membership) install(ctx *runtime.Context) {
 			continue
 		}
 		set.IfNewer = w.m.IfNewer
-		ms.Propose(ctx, &messages.Command{Kind: &messages.Command_SetLicense{SetLicense: set}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			if err := propose.Failure("install licence", o); err != nil {
-				w.answer(ctx, false, err)
-				return
-			}
-			ctx.Log().Info("a licence was proposed", "license", set.License.Id, "level", set.License.Level, "installed", o.Result.Created)
-			w.answer(ctx, !o.Result.Created, nil)
-		})
+		ms.Propose(ctx, &messages.Command{Kind: &messages.Command_SetLicense{SetLicense: set}},
+			func(ctx *runtime.Context, o *messages.CommitOutcome) {
+				if err := propose.Failure("install licence", o); err != nil {
+					w.answer(ctx, false, err)
+					return
+				}
+				ctx.Log().Info("a licence was proposed", "license", set.License.Id, "level", set.License.Level,
+					"installed", o.Result.Created)
+				w.answer(ctx, !o.Result.Created, nil)
+			})
 	}
 }
 
 func (w installing) answer(ctx *runtime.Context, kept bool, err error) {
-	ctx.Send(w.to, &messages.InstallLicenseReply{Header: messages.ReplyHeader(w.m.Header), Kept: kept, Error: messages.FromError(err)})
+	ctx.Send(w.to, &messages.InstallLicenseReply{
+		Header: messages.ReplyHeader(w.m.Header), Kept: kept, Error: messages.FromError(err),
+	})
 }

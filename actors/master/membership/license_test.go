@@ -19,7 +19,9 @@ import (
 func (r *rig) level(level license.Level) {
 	r.Status.Cluster.License = nil
 	if level != "" {
-		r.Status.Cluster.License = &messages.LicenseRow{Id: "l-1", Level: string(level), ExpiresUnixMs: math.MaxInt64, SeenUnixMs: math.MaxInt64 - 1}
+		r.Status.Cluster.License = &messages.LicenseRow{
+			Id: "l-1", Level: string(level), ExpiresUnixMs: math.MaxInt64, SeenUnixMs: math.MaxInt64 - 1,
+		}
 	}
 }
 
@@ -41,7 +43,9 @@ func asks[R proto.Message](r *rig, msg proto.Message) R {
 func TestLicense_TheMasterTellsTheLogThatItHasEnded(t *testing.T) {
 	r := newRig(t, 1)
 	ends := r.World.Now().Add(2 * time.Second)
-	r.Status.Cluster.License = &messages.LicenseRow{Id: "l-1", Level: "enterprise", ExpiresUnixMs: ends.UnixMilli(), SeenUnixMs: r.World.Now().UnixMilli()}
+	r.Status.Cluster.License = &messages.LicenseRow{
+		Id: "l-1", Level: "enterprise", ExpiresUnixMs: ends.UnixMilli(), SeenUnixMs: r.World.Now().UnixMilli(),
+	}
 	r.begin()
 	r.World.Run(time.Second)
 	for _, cmd := range r.Logged {
@@ -69,7 +73,8 @@ func TestLicense_TheMasterVerifiesBeforeItLogs(t *testing.T) {
 		"truncated": good[:len(good)-30],
 		"nothing":   "",
 	} {
-		reply := asks[*messages.InstallLicenseReply](newLike(r), &messages.InstallLicense{Header: &messages.Header{}, Text: text})
+		reply := asks[*messages.InstallLicenseReply](newLike(r),
+			&messages.InstallLicense{Header: &messages.Header{}, Text: text})
 		require.NotNil(t, reply.Error, name)
 		assert.Equal(t, "invalid_argument", reply.Error.Code, name)
 		assert.NotEmpty(t, reply.Error.Details["reason"], name)
@@ -77,7 +82,9 @@ func TestLicense_TheMasterVerifiesBeforeItLogs(t *testing.T) {
 	for _, cmd := range r.Logged {
 		assert.Nil(t, cmd.GetSetLicense())
 	}
-	reply := asks[*messages.InstallLicenseReply](r, &messages.InstallLicense{Header: &messages.Header{}, Text: good, IfNewer: true})
+	reply := asks[*messages.InstallLicenseReply](r, &messages.InstallLicense{
+		Header: &messages.Header{}, Text: good, IfNewer: true,
+	})
 	require.Nil(t, reply.Error)
 	set := r.Logged[len(r.Logged)-1].GetSetLicense()
 	require.NotNil(t, set)

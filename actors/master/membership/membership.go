@@ -112,9 +112,10 @@ const (
 // New makes the actor.
 func New(cfg Config) *Membership {
 	return &Membership{
-		cfg: cfg, beats: make(map[string]*messages.Heartbeat), heardAt: make(map[string]time.Time), conf: &raftpb.ConfState{},
-		Proposer: propose.New(cfg.CoordinatorPath), deciding: make(map[string]time.Time),
-		greets: make(map[string]*greeting), claims: make(map[string]*claimant), brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
+		cfg: cfg, beats: make(map[string]*messages.Heartbeat), heardAt: make(map[string]time.Time),
+		conf: &raftpb.ConfState{}, Proposer: propose.New(cfg.CoordinatorPath), deciding: make(map[string]time.Time),
+		greets: make(map[string]*greeting), claims: make(map[string]*claimant),
+		brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
 	}
 }
 
@@ -241,13 +242,15 @@ func (ms *Membership) judge(ctx *runtime.Context, now time.Time) {
 		}
 		ms.deciding[t.Node] = now
 		node := t.Node
-		ctx.Log().Warn("a worker changes its state", "worker", node, "from", t.From.String(), "to", t.To.String(), "missed", t.Missed, "cause", t.Cause)
-		ms.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeWorkerState{ChangeWorkerState: &messages.ChangeWorkerState{
-			Node: node, From: t.From, To: t.To, Missed: uint32(t.Missed), Cause: t.Cause,
-		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			delete(ms.deciding, node)
-			propose.TookEffect(ctx, "change a worker's state", o)
-		})
+		ctx.Log().Warn("a worker changes its state", "worker", node, "from", t.From.String(), "to", t.To.String(),
+			"missed", t.Missed, "cause", t.Cause)
+		ms.Propose(ctx,
+			&messages.Command{Kind: &messages.Command_ChangeWorkerState{ChangeWorkerState: &messages.ChangeWorkerState{
+				Node: node, From: t.From, To: t.To, Missed: uint32(t.Missed), Cause: t.Cause,
+			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+				delete(ms.deciding, node)
+				propose.TookEffect(ctx, "change a worker's state", o)
+			})
 	}
 }
 
@@ -287,10 +290,14 @@ func (ms *Membership) judgeBrake(ctx *runtime.Context, now time.Time) {
 	ms.setBrake(ctx, &messages.StormBrake{Engaged: engaged, Reason: reason, WouldMoveBytes: bytes}, nil)
 }
 
-func (ms *Membership) setBrake(ctx *runtime.Context, b *messages.StormBrake, then func(*runtime.Context, *messages.CommitOutcome)) {
+func (ms *Membership) setBrake(
+	ctx *runtime.Context, b *messages.StormBrake, then func(*runtime.Context, *messages.CommitOutcome),
+) {
 	ms.braking = ctx.Now()
-	ctx.Log().Warn("the storm brake changes", "engaged", b.Engaged, "reason", b.Reason, "would_move_bytes", b.WouldMoveBytes)
-	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_SetStormBrake{SetStormBrake: &messages.SetStormBrake{Brake: b}}},
+	ctx.Log().Warn("the storm brake changes", "engaged", b.Engaged, "reason", b.Reason,
+		"would_move_bytes", b.WouldMoveBytes)
+	ms.Propose(ctx,
+		&messages.Command{Kind: &messages.Command_SetStormBrake{SetStormBrake: &messages.SetStormBrake{Brake: b}}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			ms.braking = time.Time{}
 			if propose.TookEffect(ctx, "set the storm brake", o); then != nil {
@@ -302,7 +309,8 @@ func (ms *Membership) setBrake(ctx *runtime.Context, b *messages.StormBrake, the
 // rank orders the candidates for the next master, which are the voters.
 func (ms *Membership) rank() {
 	ms.workers = ms.asCandidates()
-	ms.candidates = election.Rank(slices.DeleteFunc(slices.Clone(ms.workers), func(w election.Candidate) bool { return !w.Voter }))
+	ms.candidates = election.Rank(slices.DeleteFunc(slices.Clone(ms.workers),
+		func(w election.Candidate) bool { return !w.Voter }))
 	ms.logMembers = ms.logMembers[:0:0]
 	for i, row := range ms.rows {
 		if ms.holdsLog(row) {
@@ -326,9 +334,10 @@ func (ms *Membership) asCandidates() []election.Candidate {
 			continue
 		}
 		out = append(out, election.Candidate{
-			Node: node, RaftID: row.RaftId, State: row.State, Licensed: true, // a voter may lead, even after the licence has ended
-			Voter: slices.Contains(ms.conf.Voters, row.RaftId), DiskType: row.DiskType, SlowDisk: slices.Contains(ms.slow, node),
-			Free: capacity.GetFreeBytes(), Total: capacity.GetTotalBytes(),
+			// a voter may lead, even after the licence has ended
+			Node: node, RaftID: row.RaftId, State: row.State, Licensed: true,
+			Voter: slices.Contains(ms.conf.Voters, row.RaftId), DiskType: row.DiskType,
+			SlowDisk: slices.Contains(ms.slow, node), Free: capacity.GetFreeBytes(), Total: capacity.GetTotalBytes(),
 		})
 	}
 	return out
@@ -352,7 +361,8 @@ func (ms *Membership) judgeVoters(ctx *runtime.Context) {
 	}
 	ms.changing = ctx.Now()
 	ctx.Request(ctx.Runtime().Local(ms.cfg.LogPath), &messages.ChangeVoters{
-		Header: &messages.Header{}, Voters: change.Voters, Learners: change.Learners, AllowFewer: change.AllowFewer, Cause: change.Cause,
+		Header: &messages.Header{}, Voters: change.Voters, Learners: change.Learners, AllowFewer: change.AllowFewer,
+		Cause: change.Cause,
 	})
 }
 

@@ -62,7 +62,9 @@ func TestMembership_ALaterStartMayComeWithAnotherRaftID(t *testing.T) {
 	r.begin()
 	row := p.row()
 	row.RaftId++
-	p.send("membership", &messages.Heartbeat{Header: &messages.Header{}, Node: "w-1", Incarnation: 6, Boot: 9, Address: "w-1", Worker: row, ClusterId: "c"})
+	p.send("membership", &messages.Heartbeat{
+		Header: &messages.Header{}, Node: "w-1", Incarnation: 6, Boot: 9, Address: "w-1", Worker: row, ClusterId: "c",
+	})
 	r.World.Run(rigInterval / 3)
 	require.Len(t, r.registrations(), 1)
 	assert.Equal(t, row.RaftId, r.registrations()[0].Worker.RaftId)
@@ -74,7 +76,10 @@ func TestMembership_RefusesAHeartbeatOfAnotherCluster(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.process("stranger", "n-9", 1, 9)
 	r.begin()
-	p.send("membership", &messages.Heartbeat{Header: &messages.Header{}, Node: "n-9", Incarnation: 1, Boot: 9, Address: "stranger", ClusterId: "other", Worker: &messages.WorkerRow{Address: "stranger", RaftId: 5, Incarnation: 1}})
+	p.send("membership", &messages.Heartbeat{
+		Header: &messages.Header{}, Node: "n-9", Incarnation: 1, Boot: 9, Address: "stranger", ClusterId: "other",
+		Worker: &messages.WorkerRow{Address: "stranger", RaftId: 5, Incarnation: 1},
+	})
 	r.World.Run(rigInterval)
 	ack, ok := newest[*messages.HeartbeatAck](p)
 	require.True(t, ok)
@@ -145,7 +150,10 @@ func TestMembership_AnOlderStartInTheSamePlaceIsRestoredOnlyIfNobodyElseAnswersT
 			original.beat()
 			r.World.Run(rigInterval / 2)
 		}
-		copied.send("membership", &messages.Greet{Header: &messages.Header{}, ClusterId: "c", Node: "w-1", Incarnation: 4, Boot: 12, Address: "w-1", Worker: copied.row()})
+		copied.send("membership", &messages.Greet{
+			Header: &messages.Header{}, ClusterId: "c", Node: "w-1", Incarnation: 4, Boot: 12, Address: "w-1",
+			Worker: copied.row(),
+		})
 		r.World.Run(rigInterval)
 		reply, ok := newest[*messages.GreetReply](copied)
 		require.True(t, ok)
@@ -156,7 +164,8 @@ func TestMembership_AnOlderStartInTheSamePlaceIsRestoredOnlyIfNobodyElseAnswersT
 		r.begin()
 		if heard {
 			r.process("w-1-before", "w-1", 5, 11).send("membership", &messages.Heartbeat{
-				Header: &messages.Header{}, Node: "w-1", Incarnation: 5, Boot: 11, Address: "w-1", Worker: original.row(), ClusterId: "c",
+				Header: &messages.Header{}, Node: "w-1", Incarnation: 5, Boot: 11, Address: "w-1",
+				Worker: original.row(), ClusterId: "c",
 			})
 			r.World.Run(rigInterval / 2)
 		}
@@ -170,7 +179,8 @@ func TestMembership_AnOlderStartInTheSamePlaceIsRestoredOnlyIfNobodyElseAnswersT
 		r.World.Run(rigInterval)
 		ack, ok := newest[*messages.HeartbeatAck](restored)
 		require.True(t, ok)
-		assert.Equal(t, "5", ack.GetError().GetDetails()[health.StartAbove], "nor is it heard before it has started again")
+		assert.Equal(t, "5", ack.GetError().GetDetails()[health.StartAbove],
+			"nor is it heard before it has started again")
 		assert.Empty(t, r.registrations())
 	}
 }
@@ -258,7 +268,8 @@ func TestMembership_ListsWorkersWithTheRanksOfThoseThatCanLead(t *testing.T) {
 		}
 	})
 	host := r.World.Node("asker").Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer("m", "membership"), &messages.ListWorkers{Header: &messages.Header{}}, host.Local("asker"))
+	host.System().Root.RequestWithCustomSender(host.Peer("m", "membership"),
+		&messages.ListWorkers{Header: &messages.Header{}}, host.Local("asker"))
 	require.True(t, r.World.RunUntil(func() bool { return list != nil }, 10*time.Second))
 	ranks := make(map[string]int32)
 	for _, w := range list.Workers {

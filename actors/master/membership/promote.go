@@ -35,9 +35,10 @@ func (ms *Membership) answerDescribes(ctx *runtime.Context) {
 	ranked = ranked[:min(len(ranked), maxRanked)]
 	for _, d := range asked {
 		ctx.Send(d.to, &messages.DescribeMasterReply{
-			Header: messages.ReplyHeader(d.m.Header), Node: string(ctx.Runtime().Node()), Address: ctx.Runtime().Address(),
-			EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term, SinceUnixMs: ms.cluster.GetMasterSinceUnixMs(),
-			Candidates: ranked, Promoted: ms.promoted(ctx),
+			Header: messages.ReplyHeader(d.m.Header), Node: string(ctx.Runtime().Node()),
+			Address:         ctx.Runtime().Address(),
+			EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term,
+			SinceUnixMs: ms.cluster.GetMasterSinceUnixMs(), Candidates: ranked, Promoted: ms.promoted(ctx),
 		})
 	}
 }
@@ -116,7 +117,9 @@ func (h *handOver) underWay(now time.Time) bool {
 }
 
 func (ms *Membership) transfer(ctx *runtime.Context, node string) {
-	ctx.Request(ctx.Runtime().Local(ms.cfg.LogPath), &messages.TransferLeadership{Header: &messages.Header{}, RaftId: ms.row(node).GetRaftId()})
+	ctx.Request(ctx.Runtime().Local(ms.cfg.LogPath), &messages.TransferLeadership{
+		Header: &messages.Header{}, RaftId: ms.row(node).GetRaftId(),
+	})
 }
 
 // onTransferred answers the operator who asked for a promotion. The term of the new master is not known here, so the
@@ -132,7 +135,8 @@ func (ms *Membership) onTransferred(ctx *runtime.Context, m *messages.TransferLe
 	}
 	if h.to != nil {
 		ctx.Send(h.to, &messages.PromoteWorkerReply{
-			Header: messages.ReplyHeader(h.m.Header), Error: m.Error, Node: h.node, EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term + 1,
+			Header: messages.ReplyHeader(h.m.Header), Error: m.Error, Node: h.node,
+			EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term + 1,
 		})
 		h.to = nil
 	}
@@ -161,7 +165,8 @@ func (ms *Membership) judgeHandOver(ctx *runtime.Context, now time.Time) {
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
 	// Every write waits for the master's disk, so hand over at once. A disk is marked slow only after some time.
 	urgent := self.SlowDisk && !best.SlowDisk
-	if !urgent && (time.Duration(ms.better)*ms.judgeEvery() < window || now.Before(ms.restUntil)) || ms.cluster.GetTerm() != ms.cfg.Term {
+	if !urgent && (time.Duration(ms.better)*ms.judgeEvery() < window || now.Before(ms.restUntil)) ||
+		ms.cluster.GetTerm() != ms.cfg.Term {
 		return
 	}
 	ms.better, ms.restUntil = 0, now.Add(2*window)

@@ -46,7 +46,8 @@ func (ms *Membership) answerLists(ctx *runtime.Context) {
 			}
 		}
 		if w.m.Node != "" && len(r.Workers) == 0 {
-			r.Error = messages.FromError(model.Errorf(model.CodeNotFound, "list workers", "there is no worker %s", w.m.Node))
+			r.Error = messages.FromError(model.Errorf(model.CodeNotFound, "list workers",
+				"there is no worker %s", w.m.Node))
 		}
 		ctx.SendBulk(w.to, r)
 	}
@@ -59,7 +60,8 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 		last = row.Transitions[n-1]
 	}
 	out := &messages.WorkerInfo{
-		Node: node, Row: row, Capacity: beat.GetCapacity(), Missed: uint32(ms.tracker.Shown(node, last, ctx.Now(), ctx.WallClock())), Role: ms.role(ctx, node, row),
+		Node: node, Row: row, Capacity: beat.GetCapacity(),
+		Missed: uint32(ms.tracker.Shown(node, last, ctx.Now(), ctx.WallClock())), Role: ms.role(ctx, node, row),
 		CandidateRank: -1, VolumeCount: beat.GetCapacity().GetVolumes(),
 	}
 	if lag := ms.lag[node]; lag != nil {
@@ -74,7 +76,8 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 		}
 	}
 	for _, v := range ms.volumes {
-		if withVolumes && slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool { return m.Node == node }) {
+		if withVolumes &&
+			slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool { return m.Node == node }) {
 			out.Volumes = append(out.Volumes, v)
 		}
 	}
@@ -113,13 +116,16 @@ func (ms *Membership) onRemove(ctx *runtime.Context, m *messages.RemoveNode) {
 	to, header := ctx.Sender(), m.Header
 	if m.Node == string(ctx.Runtime().Node()) {
 		ctx.Reply(&messages.RemoveNodeReply{Header: messages.ReplyHeader(header), Error: messages.FromError(
-			model.Errorf(model.CodeConflict, "remove worker", "%s is the master; promote another worker first", m.Node))})
+			model.Errorf(model.CodeConflict, "remove worker",
+				"%s is the master; promote another worker first", m.Node))})
 		return
 	}
 	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_RemoveWorker{
 		RemoveWorker: &messages.RemoveWorker{Node: m.Node, Forced: m.Forced, Cause: "removed by an operator"},
 	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		ctx.Send(to, &messages.RemoveNodeReply{Header: messages.ReplyHeader(header), Error: messages.FromError(propose.Failure("remove worker", o))})
+		ctx.Send(to, &messages.RemoveNodeReply{
+			Header: messages.ReplyHeader(header), Error: messages.FromError(propose.Failure("remove worker", o)),
+		})
 	})
 }
 
@@ -131,7 +137,11 @@ func (ms *Membership) onReleaseBrake(ctx *runtime.Context, m *messages.ReleaseBr
 		return
 	}
 	ms.brake.Release(ctx.Now())
-	ms.setBrake(ctx, &messages.StormBrake{Reason: "released by an operator"}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		ctx.Send(to, &messages.ReleaseBrakeReply{Header: messages.ReplyHeader(header), Error: messages.FromError(propose.Failure("release the storm brake", o))})
-	})
+	ms.setBrake(ctx, &messages.StormBrake{Reason: "released by an operator"},
+		func(ctx *runtime.Context, o *messages.CommitOutcome) {
+			ctx.Send(to, &messages.ReleaseBrakeReply{
+				Header: messages.ReplyHeader(header),
+				Error:  messages.FromError(propose.Failure("release the storm brake", o)),
+			})
+		})
 }

@@ -23,7 +23,8 @@ type rig struct {
 
 func newRig(t *testing.T, workers int) *rig {
 	return &rig{Rig: mastertest.New(t, workers), cfg: Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, RaftID: 1, LogPath: "log", CatalogPath: "catalog", MemberPath: "member", CoordinatorPath: "coordinator",
+		Term: mastertest.Term, Generation: mastertest.Generation, RaftID: 1, LogPath: "log", CatalogPath: "catalog",
+		MemberPath: "member", CoordinatorPath: "coordinator",
 		HeartbeatInterval: rigInterval, BrakeShare: 0.3,
 	}}
 }
@@ -65,7 +66,9 @@ func (r *rig) process(address, node string, incarnation, boot uint64) *process {
 		case *messages.AreYouThere:
 			p.heard = append(p.heard, m)
 			if !p.silent {
-				ctx.Reply(&messages.IAmHere{Header: messages.ReplyHeader(m.Header), Node: node, Incarnation: incarnation, Boot: boot})
+				ctx.Reply(&messages.IAmHere{
+					Header: messages.ReplyHeader(m.Header), Node: node, Incarnation: incarnation, Boot: boot,
+				})
 			}
 		case *messages.HeartbeatAck, *messages.GreetReply, *messages.MasterReady:
 			p.heard = append(p.heard, m)
@@ -75,7 +78,9 @@ func (r *rig) process(address, node string, incarnation, boot uint64) *process {
 }
 
 func (p *process) row() *messages.WorkerRow {
-	return &messages.WorkerRow{Address: p.address, DiskType: "ssd", Incarnation: p.number, RaftId: p.rig.Row(p.node).GetRaftId()}
+	return &messages.WorkerRow{
+		Address: p.address, DiskType: "ssd", Incarnation: p.number, RaftId: p.rig.Row(p.node).GetRaftId(),
+	}
 }
 
 func (p *process) send(path string, msg proto.Message) {
@@ -86,7 +91,8 @@ func (p *process) send(path string, msg proto.Message) {
 // beat sends a heartbeat.
 func (p *process) beat() {
 	p.send("membership", &messages.Heartbeat{
-		Header: &messages.Header{}, Node: p.node, Incarnation: p.number, Boot: p.boot, Address: p.address, Worker: p.row(),
+		Header: &messages.Header{}, Node: p.node, Incarnation: p.number, Boot: p.boot, Address: p.address,
+		Worker:   p.row(),
 		Capacity: &messages.CapacityReport{Node: p.node, TotalBytes: 100, FreeBytes: 50}, ClusterId: "c",
 	})
 }
@@ -98,7 +104,8 @@ func (p *process) greet() {
 		row.RaftId = p.boot
 	}
 	p.send("membership", &messages.Greet{
-		Header: &messages.Header{}, Node: p.node, Incarnation: p.number, Boot: p.boot, Address: p.address, RaftId: row.RaftId, Worker: row,
+		Header: &messages.Header{}, Node: p.node, Incarnation: p.number, Boot: p.boot, Address: p.address,
+		RaftId: row.RaftId, Worker: row,
 	})
 }
 

@@ -36,11 +36,15 @@ func (p *Proposer) Start(ctx *runtime.Context) uint64 {
 }
 
 // Propose sends one command and returns its number. then is called with the outcome, unless it is lost.
-func (p *Proposer) Propose(ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome)) uint64 {
+func (p *Proposer) Propose(
+	ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome),
+) uint64 {
 	p.newest++
 	p.waiting[p.newest] = waiting{since: ctx.Now(), then: then}
 	cmd.Proposal, cmd.ProposedUnixMs = p.newest, ctx.WallClock().UnixMilli()
-	ctx.Request(ctx.Runtime().Local(p.coordinator), &messages.Commit{Header: &messages.Header{}, Commands: []*messages.Command{cmd}})
+	ctx.Request(ctx.Runtime().Local(p.coordinator), &messages.Commit{
+		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
+	})
 	return p.newest
 }
 

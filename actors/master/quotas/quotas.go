@@ -137,10 +137,14 @@ func (q *Quotas) sample(ctx *runtime.Context, after string, met map[string]bool)
 }
 
 // ask sends one lookup to the catalog.
-func (q *Quotas) ask(ctx *runtime.Context, item *messages.LookupItem, then func(*runtime.Context, *messages.LookupAnswer)) {
+func (q *Quotas) ask(
+	ctx *runtime.Context, item *messages.LookupItem, then func(*runtime.Context, *messages.LookupAnswer),
+) {
 	q.next++
 	q.lookups[q.next] = pendingLookup{since: ctx.Now(), then: then}
-	ctx.Request(ctx.Runtime().Local(q.cfg.CatalogPath), &messages.Lookup{Header: &messages.Header{Request: q.next}, Items: []*messages.LookupItem{item}})
+	ctx.Request(ctx.Runtime().Local(q.cfg.CatalogPath), &messages.Lookup{
+		Header: &messages.Header{Request: q.next}, Items: []*messages.LookupItem{item},
+	})
 }
 
 func (q *Quotas) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
@@ -165,38 +169,47 @@ func (q *Quotas) onList(ctx *runtime.Context, m *messages.ListQuotas) {
 			return
 		}
 	}
-	q.list(ctx, &messages.ListTenants{Tenant: m.Tenant, After: m.After, Limit: limit}, func(ctx *runtime.Context, quotas []*messages.QuotaInfo, next string, err error) {
-		ctx.SendBulk(to, &messages.ListQuotasReply{Header: header, Error: messages.FromError(err), Quotas: quotas, Next: next})
-	})
+	q.list(ctx, &messages.ListTenants{Tenant: m.Tenant, After: m.After, Limit: limit},
+		func(ctx *runtime.Context, quotas []*messages.QuotaInfo, next string, err error) {
+			ctx.SendBulk(to, &messages.ListQuotasReply{
+				Header: header, Error: messages.FromError(err), Quotas: quotas, Next: next,
+			})
+		})
 }
 
 // list gathers rows, reservations and forecasts of tenants.
-func (q *Quotas) list(ctx *runtime.Context, m *messages.ListTenants, then func(ctx *runtime.Context, quotas []*messages.QuotaInfo, next string, err error)) {
-	q.ask(ctx, &messages.LookupItem{Kind: &messages.LookupItem_ListTenants{ListTenants: m}}, func(ctx *runtime.Context, a *messages.LookupAnswer) {
-		page := a.GetListTenants()
-		if err := page.GetError().Err("list quotas"); err != nil {
-			then(ctx, nil, "", err)
-			return
-		}
-		names := make([]string, 0, len(page.GetTenants()))
-		for _, t := range page.GetTenants() {
-			names = append(names, t.Name)
-		}
-		q.askReserved(ctx, names, func(ctx *runtime.Context, reserved []int64) {
-			quotas := make([]*messages.QuotaInfo, 0, len(names))
-			for i, t := range page.GetTenants() {
-				quotas = append(quotas, q.info(ctx.Now(), t, reserved[i]))
+func (q *Quotas) list(
+	ctx *runtime.Context, m *messages.ListTenants,
+	then func(ctx *runtime.Context, quotas []*messages.QuotaInfo, next string, err error),
+) {
+	q.ask(ctx, &messages.LookupItem{Kind: &messages.LookupItem_ListTenants{ListTenants: m}},
+		func(ctx *runtime.Context, a *messages.LookupAnswer) {
+			page := a.GetListTenants()
+			if err := page.GetError().Err("list quotas"); err != nil {
+				then(ctx, nil, "", err)
+				return
 			}
-			then(ctx, quotas, page.GetNext(), nil)
+			names := make([]string, 0, len(page.GetTenants()))
+			for _, t := range page.GetTenants() {
+				names = append(names, t.Name)
+			}
+			q.askReserved(ctx, names, func(ctx *runtime.Context, reserved []int64) {
+				quotas := make([]*messages.QuotaInfo, 0, len(names))
+				for i, t := range page.GetTenants() {
+					quotas = append(quotas, q.info(ctx.Now(), t, reserved[i]))
+				}
+				then(ctx, quotas, page.GetNext(), nil)
+			})
 		})
-	})
 }
 
 // askReserved asks the coordinator what is reserved for these tenants.
 func (q *Quotas) askReserved(ctx *runtime.Context, tenants []string, then func(*runtime.Context, []int64)) {
 	q.next++
 	q.described[q.next] = describing{since: ctx.Now(), then: then}
-	ctx.Request(ctx.Runtime().Local(q.cfg.CoordinatorPath), &messages.DescribeReserved{Header: &messages.Header{Request: q.next}, Tenants: tenants})
+	ctx.Request(ctx.Runtime().Local(q.cfg.CoordinatorPath), &messages.DescribeReserved{
+		Header: &messages.Header{Request: q.next}, Tenants: tenants,
+	})
 }
 
 func (q *Quotas) onReserved(ctx *runtime.Context, m *messages.DescribeReservedReply) {
@@ -211,7 +224,8 @@ func (q *Quotas) onReserved(ctx *runtime.Context, m *messages.DescribeReservedRe
 // info returns a tenant's limit, usage, reservations and forecast.
 func (q *Quotas) info(now time.Time, t *messages.NamedTenant, reserved int64) *messages.QuotaInfo {
 	info := &messages.QuotaInfo{
-		Tenant: t.Name, Limited: t.Row.Limited, LimitBytes: t.Row.LimitBytes, UsedBytes: t.Row.UsedBytes, Files: t.Row.Files, ReservedBytes: reserved,
+		Tenant: t.Name, Limited: t.Row.Limited, LimitBytes: t.Row.LimitBytes, UsedBytes: t.Row.UsedBytes,
+		Files: t.Row.Files, ReservedBytes: reserved,
 	}
 	if h := q.histories[t.Name]; h != nil && t.Row.Limited {
 		if at, ok := h.FullAt(t.Row.LimitBytes, t.Row.UsedBytes, now); ok {
@@ -224,7 +238,9 @@ func (q *Quotas) info(now time.Time, t *messages.NamedTenant, reserved int64) *m
 // onChange sets or removes a limit, and replies with the tenant's new state.
 func (q *Quotas) onChange(ctx *runtime.Context, m *messages.ChangeQuota) {
 	to, header := ctx.Sender(), messages.ReplyHeader(m.Header)
-	cmd := &messages.Command{Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: m.Tenant, LimitBytes: m.LimitBytes}}}
+	cmd := &messages.Command{
+		Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: m.Tenant, LimitBytes: m.LimitBytes}},
+	}
 	if m.Remove {
 		cmd.Kind = &messages.Command_RemoveQuota{RemoveQuota: &messages.RemoveQuota{Tenant: m.Tenant}}
 	}
@@ -233,12 +249,13 @@ func (q *Quotas) onChange(ctx *runtime.Context, m *messages.ChangeQuota) {
 			ctx.Send(to, &messages.ChangeQuotaReply{Header: header, Error: messages.FromError(err)})
 			return
 		}
-		q.list(ctx, &messages.ListTenants{Tenant: m.Tenant}, func(ctx *runtime.Context, quotas []*messages.QuotaInfo, _ string, err error) {
-			r := &messages.ChangeQuotaReply{Header: header, Error: messages.FromError(err)}
-			if len(quotas) == 1 {
-				r.Quota = quotas[0]
-			}
-			ctx.Send(to, r)
-		})
+		q.list(ctx, &messages.ListTenants{Tenant: m.Tenant},
+			func(ctx *runtime.Context, quotas []*messages.QuotaInfo, _ string, err error) {
+				r := &messages.ChangeQuotaReply{Header: header, Error: messages.FromError(err)}
+				if len(quotas) == 1 {
+					r.Quota = quotas[0]
+				}
+				ctx.Send(to, r)
+			})
 	})
 }

@@ -28,7 +28,8 @@ const (
 func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
 	if len(q.verifying) >= maxQuestions {
 		ctx.Reply(&messages.VerifyQuotasReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
-			model.Errorf(model.CodeOverloaded, "verify quotas", "%d such questions wait already; try again", len(q.verifying)))})
+			model.Errorf(model.CodeOverloaded, "verify quotas",
+				"%d such questions wait already; try again", len(q.verifying)))})
 		return
 	}
 	q.verifying = append(q.verifying, verifying{to: ctx.Sender(), header: messages.ReplyHeader(m.Header)})
@@ -56,7 +57,8 @@ func (q *Quotas) survey(ctx *runtime.Context, begin bool) {
 		q.verifying = nil
 		for _, v := range asked {
 			ctx.SendBulk(v.to, &messages.VerifyQuotasReply{
-				Header: v.header, Error: s.GetError(), Tenants: s.GetTenants(), Files: s.GetFiles(), Applied: s.GetApplied(), Differences: s.GetDifferences(),
+				Header: v.header, Error: s.GetError(), Tenants: s.GetTenants(), Files: s.GetFiles(),
+				Applied: s.GetApplied(), Differences: s.GetDifferences(),
 			})
 		}
 	})

@@ -32,10 +32,12 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 	j := r.job(m.Job)
 	switch {
 	case r.status == nil:
-		r.refuseBandwidth(ctx, m, model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the master has just started; ask again"))
+		r.refuseBandwidth(ctx, m,
+			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the master has just started; ask again"))
 		return
 	case r.rests(m.Job):
-		r.refuseBandwidth(ctx, m, model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the job %d is paused or was cancelled", m.Job))
+		r.refuseBandwidth(ctx, m,
+			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the job %d is paused or was cancelled", m.Job))
 		return
 	}
 	key := askKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
@@ -49,7 +51,9 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 	wait := max(r.budget.Take(now, m.Bytes), own.Take(now, m.Bytes))
 	if wait > maxGrantWait {
 		r.budget.Return(now, m.Bytes) // own is a copy that is not kept
-		r.refuseBandwidth(ctx, m, model.Errorf(model.CodeOverloaded, "ask for bandwidth", "the limit is used up for %v", wait.Round(time.Second)))
+		r.refuseBandwidth(ctx, m,
+			model.Errorf(model.CodeOverloaded, "ask for bandwidth", "the limit is used up for %v",
+				wait.Round(time.Second)))
 		return
 	}
 	if active(j) {
@@ -65,7 +69,9 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 }
 
 func (r *Repair) refuseBandwidth(ctx *runtime.Context, m *messages.AskBandwidth, err error) {
-	ctx.Reply(&messages.BandwidthGranted{Header: messages.ReplyHeader(m.Header), Job: m.Job, Volume: m.Volume, Error: messages.FromError(err)})
+	ctx.Reply(&messages.BandwidthGranted{
+		Header: messages.ReplyHeader(m.Header), Job: m.Job, Volume: m.Volume, Error: messages.FromError(err),
+	})
 }
 
 func (r *Repair) onGrantDue(ctx *runtime.Context, d grantDue) {
@@ -74,5 +80,7 @@ func (r *Repair) onGrantDue(ctx *runtime.Context, d grantDue) {
 		t := r.tallyOf(j)
 		t.moved = append(t.moved, moved{at: ctx.Now(), bytes: d.m.Bytes})
 	}
-	ctx.Send(d.to, &messages.BandwidthGranted{Header: messages.ReplyHeader(d.m.Header), Job: d.m.Job, Volume: d.m.Volume, Bytes: d.m.Bytes})
+	ctx.Send(d.to, &messages.BandwidthGranted{
+		Header: messages.ReplyHeader(d.m.Header), Job: d.m.Job, Volume: d.m.Volume, Bytes: d.m.Bytes,
+	})
 }

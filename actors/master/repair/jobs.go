@@ -110,11 +110,13 @@ func (r *Repair) createJob(ctx *runtime.Context, key replication.JobKey, cause s
 	}
 	r.creating[key] = ctx.Now()
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: &messages.CreateJob{
-		Kind: key.Kind, Subject: key.Subject, Tier: key.Tier, Cause: clipText(cause), TotalBytes: bytes, TotalItems: items,
+		Kind: key.Kind, Subject: key.Subject, Tier: key.Tier, Cause: clipText(cause), TotalBytes: bytes,
+		TotalItems: items,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		delete(r.creating, key)
 		if propose.TookEffect(ctx, "create a job", o) {
-			ctx.Log().Info("a job begins", "job", o.Result.Id, "kind", key.Kind.String(), "subject", key.Subject, "cause", cause)
+			ctx.Log().Info("a job begins", "job", o.Result.Id, "kind", key.Kind.String(), "subject", key.Subject,
+				"cause", cause)
 			if o.Result.Created {
 				r.readCatalog(ctx) // its steps need not wait for the next tick
 			}
@@ -159,22 +161,27 @@ func (r *Repair) count(key replication.Copy, c *copying) {
 }
 
 // reportJob writes a job's progress into its row, at most once per reportJobEvery.
-func (r *Repair) reportJob(ctx *runtime.Context, j *messages.JobRow, blockers []string, quarantined []*messages.JobQuarantine) {
+func (r *Repair) reportJob(
+	ctx *runtime.Context, j *messages.JobRow, blockers []string, quarantined []*messages.JobQuarantine,
+) {
 	t := r.tallyOf(j)
 	update := &messages.UpdateJob{
 		Id: j.Id, OwnerGeneration: r.cfg.Generation, OwnerTerm: r.cfg.Term,
 		TotalBytes: t.totalBytes, DoneBytes: t.doneBytes, TotalItems: t.totalItems, DoneItems: t.doneItems,
 		Blockers: firstOf(blockers, 16), Quarantined: firstOf(quarantined, 16),
 	}
-	same := j.TotalBytes == update.TotalBytes && j.DoneBytes == update.DoneBytes && j.TotalItems == update.TotalItems && j.DoneItems == update.DoneItems &&
-		slices.Equal(j.Blockers, update.Blockers) && len(j.Quarantined) == len(update.Quarantined) && j.OwnerTerm == r.cfg.Term
+	same := j.TotalBytes == update.TotalBytes && j.DoneBytes == update.DoneBytes && j.TotalItems == update.TotalItems &&
+		j.DoneItems == update.DoneItems &&
+		slices.Equal(j.Blockers, update.Blockers) && len(j.Quarantined) == len(update.Quarantined) &&
+		j.OwnerTerm == r.cfg.Term
 	if same || ctx.Now().Sub(t.reported) < reportJobEvery {
 		return
 	}
 	t.reported = ctx.Now()
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: update}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		r.took(ctx, "report a job", o)
-	})
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: update}},
+		func(ctx *runtime.Context, o *messages.CommitOutcome) {
+			r.took(ctx, "report a job", o)
+		})
 }
 
 // endJob logs that a job has nothing left to do, with its last figures and what it found.
@@ -187,13 +194,17 @@ func (r *Repair) endJob(ctx *runtime.Context, j *messages.JobRow, found []string
 	t := r.tallyOf(j)
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: &messages.UpdateJob{
 		Id: j.Id, OwnerGeneration: r.cfg.Generation, OwnerTerm: r.cfg.Term,
-		TotalBytes: t.totalBytes, DoneBytes: t.doneBytes, TotalItems: t.totalItems, DoneItems: t.doneItems, Blockers: firstOf(found, 16),
+		TotalBytes: t.totalBytes, DoneBytes: t.doneBytes, TotalItems: t.totalItems, DoneItems: t.doneItems,
+		Blockers: firstOf(found, 16),
 	}}}, func(*runtime.Context, *messages.CommitOutcome) {})
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeJobState{ChangeJobState: &messages.ChangeJobState{Id: j.Id, To: messages.JobState_DONE}}},
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeJobState{
+		ChangeJobState: &messages.ChangeJobState{Id: j.Id, To: messages.JobState_DONE},
+	}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			delete(r.creating, key)
 			if r.took(ctx, "end a job", o) {
-				ctx.Log().Info("a job has ended", "job", j.Id, "kind", j.Kind.String(), "subject", j.Subject, "bytes", t.doneBytes)
+				ctx.Log().Info("a job has ended", "job", j.Id, "kind", j.Kind.String(), "subject", j.Subject,
+					"bytes", t.doneBytes)
 			}
 		})
 }
@@ -210,14 +221,16 @@ func (r *Repair) driveCompaction(ctx *runtime.Context) {
 			volumes++
 			if compaction.Damaged(row) {
 				blockers = append(blockers, fmt.Sprintf(
-					"each copy of volume %d is damaged; %d bytes in it are to be moved, and what nobody can read of them stays: delete the files that cannot be read, or store them again", row.Id, row.LiveBytes))
+					"each copy of volume %d is damaged; %d bytes in it are to be moved, and what nobody can read of "+
+						"them stays: delete the files that cannot be read, or store them again", row.Id, row.LiveBytes))
 				blockers = append(blockers, r.unreadIn(row.Id)...)
 			}
 		}
 	}
 	switch j := r.job(r.jobID(key)); {
 	case j == nil && left > 0: // empty volumes are dropped without a job
-		r.createJob(ctx, key, "volumes hold much that nothing names any more, or little at all, or are damaged", left, volumes)
+		r.createJob(ctx, key,
+			"volumes hold much that nothing names any more, or little at all, or are damaged", left, volumes)
 	case j != nil && volumes > 0:
 		r.tallyOf(j).nears(left, volumes)
 		r.reportJob(ctx, j, blockers, nil)

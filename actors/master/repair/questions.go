@@ -49,7 +49,9 @@ func (r *Repair) receiveQuestion(ctx *runtime.Context, msg any) {
 	case *messages.ChangeSettings:
 		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) {
 			r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetSettings{
-				SetSettings: &messages.SetSettings{Settings: m.Settings, IfVersion: m.IfVersion, AutoRebalanceAsked: m.AutoRebalanceAsked},
+				SetSettings: &messages.SetSettings{
+					Settings: m.Settings, IfVersion: m.IfVersion, AutoRebalanceAsked: m.AutoRebalanceAsked,
+				},
 			}}, func(ctx *runtime.Context, reply *messages.ChangeClusterReply) { ctx.Send(to, reply) })
 		})
 	}
@@ -88,13 +90,19 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 }
 
 // draft answers a dry run: what a job would do, and how long that takes at its limit.
-func (r *Repair) draft(ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, subject string, bytesPerSecond uint64) {
+func (r *Repair) draft(
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, subject string,
+	bytesPerSecond uint64,
+) {
 	moves, bytes, blockers := replication.DryRun(r.input(ctx), kind, subject)
 	reply := &messages.StartJobReply{
-		Header: messages.ReplyHeader(h), PlanBytes: bytes, PlanItems: uint64(len(moves)), Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(subject),
+		Header: messages.ReplyHeader(h), PlanBytes: bytes, PlanItems: uint64(len(moves)),
+		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(subject),
 	}
 	for _, mv := range firstOf(moves, maxPlanShown) {
-		reply.Plan = append(reply.Plan, &messages.PlannedMove{Volume: mv.Volume, From: mv.From, To: mv.To, Bytes: mv.Bytes, Why: mv.Why})
+		reply.Plan = append(reply.Plan, &messages.PlannedMove{
+			Volume: mv.Volume, From: mv.From, To: mv.To, Bytes: mv.Bytes, Why: mv.Why,
+		})
 	}
 	limit := r.cluster().GetSettings().GetBackgroundBytesPerSecond()
 	if bytesPerSecond > 0 && (limit == 0 || bytesPerSecond < limit) {
@@ -136,7 +144,9 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 			model.Errorf(model.CodeConflict, "drain", "%s is not being drained", m.Node))})
 	case m.Cancel:
 		id := r.jobID(replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: m.Node})
-		r.Propose(ctx, &messages.Command{Kind: &messages.Command_SetDraining{SetDraining: &messages.SetDraining{Node: m.Node, Cause: "cancelled by an operator"}}},
+		r.Propose(ctx, &messages.Command{Kind: &messages.Command_SetDraining{
+			SetDraining: &messages.SetDraining{Node: m.Node, Cause: "cancelled by an operator"},
+		}},
 			func(ctx *runtime.Context, o *messages.CommitOutcome) { r.replyJob(ctx, to, m.Header, o, id, nil) })
 	default:
 		warnings := r.lacksWithout(m.Node)
@@ -153,7 +163,9 @@ func (r *Repair) startJob(ctx *runtime.Context, h *messages.Header, kind message
 	r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.logJob(ctx, to, h, kind, bytesPerSecond) })
 }
 
-func (r *Repair) logJob(ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, bytesPerSecond uint64) {
+func (r *Repair) logJob(
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, bytesPerSecond uint64,
+) {
 	create := &messages.CreateJob{Kind: kind, Cause: "asked for by an operator", BytesPerSecond: bytesPerSecond}
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: create}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
@@ -162,7 +174,9 @@ func (r *Repair) logJob(ctx *runtime.Context, to *actor.PID, h *messages.Header,
 }
 
 // replyJob answers with a job as it is after the next read of the catalog.
-func (r *Repair) replyJob(ctx *runtime.Context, to *actor.PID, h *messages.Header, o *messages.CommitOutcome, id uint64, warnings []string) {
+func (r *Repair) replyJob(
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, o *messages.CommitOutcome, id uint64, warnings []string,
+) {
 	if err := propose.Failure("start a job", o); err != nil {
 		ctx.Send(to, &messages.StartJobReply{Header: messages.ReplyHeader(h), Error: messages.FromError(err)})
 		return
@@ -185,7 +199,8 @@ func (r *Repair) onListJobs(ctx *runtime.Context, to *actor.PID, m *messages.Lis
 		}
 	}
 	if m.Id != 0 && len(reply.Jobs) == 0 {
-		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "list jobs", "there is no job %d; the last %d that ended are kept", m.Id, keptJobs))
+		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "list jobs",
+			"there is no job %d; the last %d that ended are kept", m.Id, keptJobs))
 	}
 	ctx.SendBulk(to, reply)
 }
@@ -198,7 +213,9 @@ func (r *Repair) onChangeJob(ctx *runtime.Context, to *actor.PID, m *messages.Ch
 		Id: m.Id, To: m.To, Cause: "asked for by an operator",
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if err := propose.Failure("change a job", o); err != nil {
-			ctx.Send(to, &messages.ListJobsReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)})
+			ctx.Send(to, &messages.ListJobsReply{
+				Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err),
+			})
 			return
 		}
 		r.asks = append(r.asks, ask{to: to, since: ctx.Now(), then: func(ctx *runtime.Context, to *actor.PID) {
@@ -209,12 +226,16 @@ func (r *Repair) onChangeJob(ctx *runtime.Context, to *actor.PID, m *messages.Ch
 }
 
 func (r *Repair) onDescribeReplication(ctx *runtime.Context, to *actor.PID, m *messages.DescribeReplication) {
-	reply := &messages.DescribeReplicationReply{Header: messages.ReplyHeader(m.Header), PendingOperations: uint64(len(r.copies))}
+	reply := &messages.DescribeReplicationReply{
+		Header: messages.ReplyHeader(m.Header), PendingOperations: uint64(len(r.copies)),
+	}
 	for i := range r.output.Tiers {
 		d := &r.output.Tiers[i]
 		reply.Tiers = append(reply.Tiers, &messages.TierReplication{
-			Tier: uint32(i + 1), Open: uint64(d.Open), Sealed: uint64(d.Sealed), Retiring: uint64(d.Retiring), Degraded: uint64(d.Degraded), DebtBytes: d.DebtBytes,
-			OldestDebtSeconds: r.debtAge(ctx.Now(), i), Stranded: uint64(d.Stranded), Lost: uint64(d.Lost), Followers: r.lag(uint32(i + 1)),
+			Tier: uint32(i + 1), Open: uint64(d.Open), Sealed: uint64(d.Sealed), Retiring: uint64(d.Retiring),
+			Degraded: uint64(d.Degraded), DebtBytes: d.DebtBytes,
+			OldestDebtSeconds: r.debtAge(ctx.Now(), i), Stranded: uint64(d.Stranded), Lost: uint64(d.Lost),
+			Followers: r.lag(uint32(i + 1)),
 		})
 		reply.PendingOperations += uint64(d.Degraded)
 	}

@@ -18,10 +18,15 @@ func TestRepair_ARebalanceGoesOnWhileVolumesAreSealed(t *testing.T) {
 	for _, m := range filling.Members {
 		m.Verified = false
 	}
-	y.Status.Jobs = append(y.Status.Jobs, &messages.JobRow{Id: 90, Kind: messages.JobKind_REBALANCE, State: messages.JobState_RUNNING})
+	y.Status.Jobs = append(y.Status.Jobs, &messages.JobRow{
+		Id: 90, Kind: messages.JobKind_REBALANCE, State: messages.JobState_RUNNING,
+	})
 	for range 200 {
 		for _, m := range filling.Members {
-			y.tell(m.Node, &messages.SettleVolumeReply{Volume: 2, Generation: 1, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: filling.Digest, End: 1000, Intact: true})
+			y.tell(m.Node, &messages.SettleVolumeReply{
+				Volume: 2, Generation: 1, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: filling.Digest,
+				End: 1000, Intact: true,
+			})
 		}
 		y.World.Run(100 * time.Millisecond)
 		for _, node := range []string{"w-1", "w-2", "w-3", "w-4"} {
@@ -30,7 +35,9 @@ func TestRepair_ARebalanceGoesOnWhileVolumesAreSealed(t *testing.T) {
 				free = 1 << 36
 			}
 			if y.World.Elapsed()%time.Second < 100*time.Millisecond {
-				y.tell(node, &messages.CapacityReport{Node: node, TotalBytes: 1 << 40, FreeBytes: free, AcceptsWrites: true, WritableBytes: free})
+				y.tell(node, &messages.CapacityReport{
+					Node: node, TotalBytes: 1 << 40, FreeBytes: free, AcceptsWrites: true, WritableBytes: free,
+				})
 			}
 		}
 	}

@@ -102,11 +102,14 @@ const (
 // New makes the actor.
 func New(cfg Config) *Repair {
 	return &Repair{
-		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, space: make(map[string]*placement.Space), behind: make(map[string]int), latency: make(map[string]time.Duration),
-		copies: make(map[replication.Copy]*copying), failed: make(map[replication.Copy]*failure), sound: make(map[replication.Copy]sound), changing: make(map[uint64]time.Time),
-		creating: make(map[replication.JobKey]time.Time), tallies: make(map[uint64]*tally), sweeps: make(map[string]*sweep),
-		scrubs: make(map[uint64]map[string]*messages.ScrubCopiesReply), budgets: make(map[uint64]pace.Bucket), waiting: make(map[askKey]bool),
-		unread: make(map[uint64][]unreadFile),
+		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, space: make(map[string]*placement.Space),
+		behind: make(map[string]int), latency: make(map[string]time.Duration),
+		copies: make(map[replication.Copy]*copying), failed: make(map[replication.Copy]*failure),
+		sound: make(map[replication.Copy]sound), changing: make(map[uint64]time.Time),
+		creating: make(map[replication.JobKey]time.Time), tallies: make(map[uint64]*tally),
+		sweeps: make(map[string]*sweep),
+		scrubs: make(map[uint64]map[string]*messages.ScrubCopiesReply), budgets: make(map[uint64]pace.Bucket),
+		waiting: make(map[askKey]bool), unread: make(map[uint64][]unreadFile),
 	}
 }
 
@@ -165,7 +168,8 @@ func (r *Repair) onDue(ctx *runtime.Context) {
 func (r *Repair) readCatalog(ctx *runtime.Context) {
 	r.lookup++
 	ctx.Request(ctx.Runtime().Local(r.cfg.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: r.lookup}, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{}}}},
+		Header: &messages.Header{Request: r.lookup},
+		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{}}}},
 	})
 }
 
@@ -179,7 +183,8 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if s.Cluster.GetTerm() != r.cfg.Term || s.Cluster.GetGeneration() != r.cfg.Generation || s.Error != nil {
 		return
 	}
-	idle := r.status.GetApplied() == s.Applied && len(r.copies)+len(r.failed)+len(r.sound)+len(r.asks) == 0 && !slices.ContainsFunc(s.Jobs, active)
+	idle := r.status.GetApplied() == s.Applied && len(r.copies)+len(r.failed)+len(r.sound)+len(r.asks) == 0 &&
+		!slices.ContainsFunc(s.Jobs, active)
 	if idle && ctx.Now().Before(r.rested) {
 		r.sweepCopies(ctx)
 		return // nothing has been logged, and only disks may have changed
@@ -214,7 +219,8 @@ func (r *Repair) forget(now time.Time) {
 		}
 	}
 	for key, x := range r.failed {
-		if m := r.rows[key.Volume].MemberOn(key.Node); m == nil || m.Verified && !x.check || now.After(x.until.Add(failureKept)) {
+		if m := r.rows[key.Volume].MemberOn(key.Node); m == nil || m.Verified && !x.check ||
+			now.After(x.until.Add(failureKept)) {
 			delete(r.failed, key)
 		}
 	}
@@ -240,9 +246,11 @@ func (r *Repair) forget(now time.Time) {
 func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	now := ctx.Now()
 	in := replication.Input{
-		Rows: r.status.Volumes, Tiers: r.status.Cluster.Tiers, ReplicationFactor: int(r.status.Cluster.ReplicationFactor),
-		Weights: placement.WeightsOf(r.status.Cluster.Settings), Jobs: r.remembered(now), Settings: r.status.Cluster.Settings,
-		Brake: r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
+		Rows: r.status.Volumes, Tiers: r.status.Cluster.Tiers,
+		ReplicationFactor: int(r.status.Cluster.ReplicationFactor),
+		Weights:           placement.WeightsOf(r.status.Cluster.Settings), Jobs: r.remembered(now),
+		Settings: r.status.Cluster.Settings,
+		Brake:    r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
 		Settling: make(map[replication.Copy]bool, len(r.copies)), Failed: make(map[replication.Copy]string),
 		Sound:     make(map[replication.Copy]bool, len(r.sound)),
 		PerWorker: copiesPerWorker, Total: copiesInAll,
@@ -288,7 +296,8 @@ func (r *Repair) remembered(now time.Time) []*messages.JobRow {
 		}
 		// An end time in the future comes from a wrong clock.
 		ended := now.Sub(time.UnixMilli(j.EndedUnixMs))
-		return ended > cancelledFor || ended < -cancelledFor || j.Kind == messages.JobKind_ADAPT && r.tierChanged(j.Tier) > j.EndedUnixMs
+		return ended > cancelledFor || ended < -cancelledFor ||
+			j.Kind == messages.JobKind_ADAPT && r.tierChanged(j.Tier) > j.EndedUnixMs
 	})
 }
 

@@ -32,9 +32,13 @@ type grantAt struct {
 }
 
 func newYard(t *testing.T, workers int) *yard {
-	y := &yard{Rig: mastertest.New(t, workers), orders: make(map[string][]proto.Message), copies: make(map[string][]*messages.VolumeReport)}
+	y := &yard{
+		Rig: mastertest.New(t, workers), orders: make(map[string][]proto.Message),
+		copies: make(map[string][]*messages.VolumeReport),
+	}
 	y.cfg = Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "catalog", CoordinatorPath: "coordinator", WorkerPath: "worker", ReconcileTick: time.Second,
+		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "catalog",
+		CoordinatorPath: "coordinator", WorkerPath: "worker", ReconcileTick: time.Second,
 	}
 	y.Status.Cluster.Settings = &messages.Settings{}
 	y.Status.Cluster.NextVolume, y.Status.Cluster.NextReplicaGen = 100, 1000
@@ -46,7 +50,9 @@ func newYard(t *testing.T, workers int) *yard {
 	y.Spawn("m", "coordinator", y.commits)
 	y.Start("m", "repair", func() runtime.Actor { return New(y.cfg) })
 	for _, node := range y.Status.WorkerNodes {
-		y.tell(node, &messages.CapacityReport{Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39})
+		y.tell(node, &messages.CapacityReport{
+			Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
+		})
 	}
 	return y
 }
@@ -73,7 +79,9 @@ func (y *yard) commits(ctx *runtime.Context, msg any) {
 func (y *yard) worker(ctx *runtime.Context, node string, msg any) {
 	switch m := msg.(type) {
 	case *messages.ReportVolumes:
-		ctx.SendBulk(ctx.Sender(), &messages.ReportVolumesReply{Header: messages.ReplyHeader(m.Header), Node: node, Volumes: y.copies[node]})
+		ctx.SendBulk(ctx.Sender(), &messages.ReportVolumesReply{
+			Header: messages.ReplyHeader(m.Header), Node: node, Volumes: y.copies[node],
+		})
 	case *messages.SettleVolume, *messages.VerifyCopy, *messages.DropCopy:
 		y.orders[node] = append(y.orders[node], m.(proto.Message))
 	case *messages.BandwidthGranted:
@@ -92,10 +100,17 @@ func (y *yard) tell(node string, msg proto.Message) {
 
 // sealed adds a sealed volume of tier 1 with whole copies on nodes.
 func (y *yard) sealed(id uint64, nodes ...string) *messages.VolumeRow {
-	row := &messages.VolumeRow{Id: id, Tier: 1, State: messages.VolumeState_SEALED, Generation: 1, SealedEnd: 1000, CommittedEnd: 1000, LiveBytes: 900, Digest: []byte("d")}
+	row := &messages.VolumeRow{
+		Id: id, Tier: 1, State: messages.VolumeState_SEALED, Generation: 1, SealedEnd: 1000, CommittedEnd: 1000,
+		LiveBytes: 900, Digest: []byte("d"),
+	}
 	for i, node := range nodes {
-		row.Members = append(row.Members, &messages.VolumeMember{Node: node, ReplicaGen: 10*id + uint64(i), Verified: true})
-		y.copies[node] = append(y.copies[node], &messages.VolumeReport{Volume: id, Tier: 1, Generation: 1, ReplicaGen: 10*id + uint64(i), End: 1000, Watermark: 1000, Sealed: true})
+		row.Members = append(row.Members, &messages.VolumeMember{
+			Node: node, ReplicaGen: 10*id + uint64(i), Verified: true,
+		})
+		y.copies[node] = append(y.copies[node], &messages.VolumeReport{
+			Volume: id, Tier: 1, Generation: 1, ReplicaGen: 10*id + uint64(i), End: 1000, Watermark: 1000, Sealed: true,
+		})
 	}
 	y.Status.Volumes = append(y.Status.Volumes, row)
 	return row
@@ -105,7 +120,9 @@ func (y *yard) sealed(id uint64, nodes ...string) *messages.VolumeRow {
 func (y *yard) keepReporting() {
 	y.World.At(time.Second, func() {
 		for _, node := range y.Status.WorkerNodes {
-			y.tell(node, &messages.CapacityReport{Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39})
+			y.tell(node, &messages.CapacityReport{
+				Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
+			})
 		}
 		y.keepReporting()
 	})
@@ -124,13 +141,16 @@ func TestRepair_DeletesExactlyTheCopiesThatNoRowNames(t *testing.T) {
 	y := newYard(t, 3)
 	y.sealed(1, "w-1", "w-2", "w-3")
 	y.copies["w-1"] = append(y.copies["w-1"],
-		&messages.VolumeReport{Volume: 2, Generation: 1, ReplicaGen: 77, End: 500, Sealed: true},   // dropped long ago
-		&messages.VolumeReport{Volume: 500, Generation: 1, ReplicaGen: 78, End: 500, Sealed: true}, // of nobody's numbers
+		&messages.VolumeReport{Volume: 2, Generation: 1, ReplicaGen: 77, End: 500, Sealed: true}, // dropped long ago
+		// of nobody's numbers
+		&messages.VolumeReport{Volume: 500, Generation: 1, ReplicaGen: 78, End: 500, Sealed: true},
 	)
 	y.World.Run(5 * time.Second)
 	got := dropped(y.orders["w-1"])
 	require.Len(t, got, 2)
-	assert.True(t, proto.Equal(&messages.DropCopy{Header: got[0].Header, Volume: 2, ReplicaGen: 77, Cause: "its volume was dropped"}, got[0]))
+	assert.True(t, proto.Equal(&messages.DropCopy{
+		Header: got[0].Header, Volume: 2, ReplicaGen: 77, Cause: "its volume was dropped",
+	}, got[0]))
 	assert.EqualValues(t, 500, got[1].Volume)
 	assert.True(t, got[1].SetAside, "what was never made here may be somebody's: it is kept")
 	assert.Equal(t, y.cfg.Term, got[0].Header.EpochTerm)
@@ -143,7 +163,8 @@ func TestRepair_ACopyThatAppearsWhileItIsAskedIsNotDeleted(t *testing.T) {
 	// The worker reports a copy whose membership the newest rows have and older ones had not.
 	y.copies["w-3"] = []*messages.VolumeReport{{Volume: 1, Generation: 1, ReplicaGen: 999, End: 1000, Sealed: true}}
 	y.World.At(1, func() {
-		y.Status.Volumes[0].Members = append(y.Status.Volumes[0].Members, &messages.VolumeMember{Node: "w-3", ReplicaGen: 999})
+		y.Status.Volumes[0].Members = append(y.Status.Volumes[0].Members,
+			&messages.VolumeMember{Node: "w-3", ReplicaGen: 999})
 	})
 	y.World.Run(5 * time.Second)
 	assert.Empty(t, dropped(y.orders["w-3"]))
@@ -200,7 +221,9 @@ func TestRepair_AScrubWaitsForWorkersThatHaveNotReportedToANewMaster(t *testing.
 	y := newYard(t, 3)
 	y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_SCRUB, State: messages.JobState_RUNNING}}
 	ended := func() bool {
-		return slices.ContainsFunc(y.Logged, func(c *messages.Command) bool { return c.GetChangeJobState().GetTo() == messages.JobState_DONE })
+		return slices.ContainsFunc(y.Logged, func(c *messages.Command) bool {
+			return c.GetChangeJobState().GetTo() == messages.JobState_DONE
+		})
 	}
 	y.World.Run(20 * time.Second) // its workers told of themselves once, long ago
 	assert.False(t, ended(), "they are healthy, and none has said that it is done")
@@ -221,7 +244,8 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 		want  bool
 	}{
 		{"it is intact and shorter", []string{"w-1"}, &messages.SettleVolumeReply{Intact: true, End: 400}, true},
-		{"its copy is damaged: another reading may find more", []string{"w-1"}, &messages.SettleVolumeReply{End: 400}, false},
+		{"its copy is damaged: another reading may find more", []string{"w-1"},
+			&messages.SettleVolumeReply{End: 400}, false},
 		{"another holds it too", []string{"w-1", "w-2"}, &messages.SettleVolumeReply{Intact: true, End: 400}, false},
 		{"it has all of it", []string{"w-1"}, &messages.SettleVolumeReply{Intact: true, End: 1000}, false},
 	} {
@@ -250,7 +274,9 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 				return
 			}
 			require.NotEmpty(t, logged)
-			assert.True(t, proto.Equal(&messages.TruncateVolume{Volume: 1, Generation: 1, Node: "w-1", ReplicaGen: 10, End: 400}, logged[0]))
+			assert.True(t, proto.Equal(&messages.TruncateVolume{
+				Volume: 1, Generation: 1, Node: "w-1", ReplicaGen: 10, End: 400,
+			}, logged[0]))
 		})
 	}
 }

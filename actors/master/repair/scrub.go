@@ -29,7 +29,8 @@ func (r *Repair) driveScrubs(ctx *runtime.Context) {
 func (r *Repair) endScrubs(ctx *runtime.Context, job uint64) {
 	for _, node := range r.status.WorkerNodes {
 		if reply := r.scrubs[job][node]; reply != nil && !reply.Finished {
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), r.cfg.WorkerPath), &messages.ScrubCopies{Header: r.header(), Job: job, Pause: true})
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), r.cfg.WorkerPath),
+				&messages.ScrubCopies{Header: r.header(), Job: job, Pause: true})
 		}
 	}
 }
@@ -50,7 +51,10 @@ func (r *Repair) driveScrub(ctx *runtime.Context, j *messages.JobRow) {
 		reply := seen[node]
 		total, done = total+reply.GetTotalBytes(), done+reply.GetDoneBytes()
 		if reply.GetDamaged() > 0 {
-			found = append(found, fmt.Sprintf("%d damaged copies were found on %s; each is made anew from an intact one, where there is one", reply.Damaged, node))
+			found = append(found,
+				fmt.Sprintf(
+					"%d damaged copies were found on %s; each is made anew from an intact one, where there is one",
+					reply.Damaged, node))
 		}
 		switch {
 		case reply.GetFinished():

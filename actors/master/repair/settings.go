@@ -14,7 +14,10 @@ import (
 )
 
 // changeCluster logs a change of the cluster row, and replies with the new row and any new shortages.
-func (r *Repair) changeCluster(ctx *runtime.Context, to *actor.PID, h *messages.Header, cmd *messages.Command, then func(*runtime.Context, *messages.ChangeClusterReply)) {
+func (r *Repair) changeCluster(
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, cmd *messages.Command,
+	then func(*runtime.Context, *messages.ChangeClusterReply),
+) {
 	before := r.lacks()
 	r.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		reply := &messages.ChangeClusterReply{Header: messages.ReplyHeader(h)}
@@ -42,14 +45,18 @@ func (r *Repair) onChangeTier(ctx *runtime.Context, to *actor.PID, m *messages.C
 		newest = max(newest, j.Id)
 	}
 	set := &messages.SetTier{Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked}
-	r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetTier{SetTier: set}}, func(ctx *runtime.Context, reply *messages.ChangeClusterReply) {
-		r.withJob(ctx, to, key, newest, reply, ctx.Now())
-	})
+	r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetTier{SetTier: set}},
+		func(ctx *runtime.Context, reply *messages.ChangeClusterReply) {
+			r.withJob(ctx, to, key, newest, reply, ctx.Now())
+		})
 }
 
 // withJob sends reply with the id of the job for key: one that is active, or whose id is above after. The reply has no
 // job if the plan needs none.
-func (r *Repair) withJob(ctx *runtime.Context, to *actor.PID, key replication.JobKey, after uint64, reply *messages.ChangeClusterReply, since time.Time) {
+func (r *Repair) withJob(
+	ctx *runtime.Context, to *actor.PID, key replication.JobKey, after uint64, reply *messages.ChangeClusterReply,
+	since time.Time,
+) {
 	for _, j := range r.status.Jobs {
 		if keyOf(j) == key && (active(j) || j.Id > after) {
 			reply.Job = max(reply.Job, j.Id)
@@ -60,5 +67,8 @@ func (r *Repair) withJob(ctx *runtime.Context, to *actor.PID, key replication.Jo
 		ctx.Send(to, reply)
 		return
 	}
-	r.asks = append(r.asks, ask{to: to, since: since, then: func(ctx *runtime.Context, to *actor.PID) { r.withJob(ctx, to, key, after, reply, since) }})
+	r.asks = append(r.asks, ask{
+		to: to, since: since,
+		then: func(ctx *runtime.Context, to *actor.PID) { r.withJob(ctx, to, key, after, reply, since) },
+	})
 }

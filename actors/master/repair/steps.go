@@ -40,7 +40,9 @@ func (r *Repair) act(ctx *runtime.Context, s *replication.Step) {
 
 // changeMembers proposes to add or remove a member of a volume. The copy is created or deleted only after the change is
 // committed.
-func (r *Repair) changeMembers(ctx *runtime.Context, row *messages.VolumeRow, s *replication.Step, remove *messages.VolumeMember) {
+func (r *Repair) changeMembers(
+	ctx *runtime.Context, row *messages.VolumeRow, s *replication.Step, remove *messages.VolumeMember,
+) {
 	if _, busy := r.changing[row.Id]; busy {
 		return
 	}
@@ -55,19 +57,21 @@ func (r *Repair) changeMembers(ctx *runtime.Context, row *messages.VolumeRow, s 
 		change.Remove = []*messages.MemberRef{{Node: remove.Node, ReplicaGen: remove.ReplicaGen}}
 	}
 	volume := row.Id
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: change}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(r.changing, volume)
-		if !r.took(ctx, "change the members of a volume", o) {
-			return
-		}
-		ctx.Log().Info("the members of a volume have changed", "volume", volume, "worker", s.Node, "step", s.Kind.String(), "job", change.Job, "cause", s.Why)
-		if remove != nil {
-			delete(r.copies, replication.Copy{Volume: volume, Node: remove.Node})
-			r.behind[remove.Node] = reportsBehind
-			r.drop(ctx, remove.Node, volume, remove.ReplicaGen, false, s.Why)
-		}
-		r.readCatalog(ctx)
-	})
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: change}},
+		func(ctx *runtime.Context, o *messages.CommitOutcome) {
+			delete(r.changing, volume)
+			if !r.took(ctx, "change the members of a volume", o) {
+				return
+			}
+			ctx.Log().Info("the members of a volume have changed", "volume", volume, "worker", s.Node,
+				"step", s.Kind.String(), "job", change.Job, "cause", s.Why)
+			if remove != nil {
+				delete(r.copies, replication.Copy{Volume: volume, Node: remove.Node})
+				r.behind[remove.Node] = reportsBehind
+				r.drop(ctx, remove.Node, volume, remove.ReplicaGen, false, s.Why)
+			}
+			r.readCatalog(ctx)
+		})
 }
 
 // took reports whether a command took effect. If another change came first, the next plan sees it.
@@ -87,7 +91,9 @@ func (r *Repair) settle(ctx *runtime.Context, row *messages.VolumeRow, s *replic
 		return
 	}
 	job := cmp.Or(s.JobID, m.Job) // the step's job, if any, replaces the one that created the copy
-	r.copies[key] = &copying{job: job, bytes: s.Bytes, from: s.From, since: ctx.Now(), sent: ctx.Now(), check: s.Kind == replication.Check}
+	r.copies[key] = &copying{
+		job: job, bytes: s.Bytes, from: s.From, since: ctx.Now(), sent: ctx.Now(), check: s.Kind == replication.Check,
+	}
 	r.order(ctx, row, m, r.copies[key])
 }
 
@@ -95,13 +101,15 @@ func (r *Repair) order(ctx *runtime.Context, row *messages.VolumeRow, m *message
 	to := ctx.Runtime().Peer(model.NodeID(m.Node), r.cfg.WorkerPath)
 	if c.check {
 		ctx.Request(to, &messages.VerifyCopy{
-			Header: r.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: m.ReplicaGen, SealedEnd: row.SealedEnd,
+			Header: r.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
+			SealedEnd: row.SealedEnd,
 		})
 		return
 	}
 	order := &messages.SettleVolume{
 		Header: r.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
-		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job, Replace: m.Damaged,
+		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job,
+		Replace: m.Damaged,
 	}
 	order.Sources = r.sources(row, m.Node)
 	ctx.Request(to, order)
@@ -209,14 +217,16 @@ func (r *Repair) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
 // was committed (a tier without fsync, and a power loss). Nobody else can have the rest.
 func (r *Repair) truncate(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 	row := r.rows[m.Volume]
-	if !m.Intact || len(row.GetMembers()) != 1 || row.Members[0].Verified || row.Members[0].Damaged || m.End >= row.SealedEnd {
+	if !m.Intact || len(row.GetMembers()) != 1 || row.Members[0].Verified || row.Members[0].Damaged ||
+		m.End >= row.SealedEnd {
 		return
 	}
 	if _, busy := r.changing[row.Id]; busy {
 		return
 	}
 	r.changing[row.Id] = ctx.Now()
-	ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id, "worker", m.Node, "from", m.End, "to", row.CommittedEnd)
+	ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id, "worker", m.Node,
+		"from", m.End, "to", row.CommittedEnd)
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_TruncateVolume{TruncateVolume: &messages.TruncateVolume{
 		Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, End: m.End,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
@@ -302,7 +312,8 @@ func (r *Repair) drop(ctx *runtime.Context, node string, volume, replicaGen uint
 
 func (r *Repair) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
 	if m.Error != nil {
-		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "worker", m.Node, "error", m.Error.Message)
+		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "worker", m.Node,
+			"error", m.Error.Message)
 		return
 	}
 	r.behind[m.Node] = reportsBehind

@@ -106,7 +106,9 @@ func (r *Repair) judgeSweep(ctx *runtime.Context, node string, s *sweep) {
 		switch {
 		case r.adopt(ctx, node, row, m, report):
 		case row == nil && catalog.MayBeData(r.cluster(), id):
-			r.drop(ctx, node, id, report.ReplicaGen, true, fmt.Sprintf("volume %d was never made here, as far as the catalog knows; the counter is at %d", id, r.cluster().NextVolume))
+			r.drop(ctx, node, id, report.ReplicaGen, true,
+				fmt.Sprintf("volume %d was never made here, as far as the catalog knows; the counter is at %d", id,
+					r.cluster().NextVolume))
 		case row == nil && unknown:
 			r.drop(ctx, node, id, report.ReplicaGen, true, lostPart)
 		case row == nil:
@@ -126,14 +128,16 @@ func (r *Repair) judgeSweep(ctx *runtime.Context, node string, s *sweep) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.before)) {
 		row := r.rows[id]
-		if m := row.MemberOn(node); m != nil && m.Verified && m.ReplicaGen == s.before[id].ReplicaGen && s.reports[id] == nil && row.State != messages.VolumeState_OPEN {
+		if m := row.MemberOn(node); m != nil && m.Verified && m.ReplicaGen == s.before[id].ReplicaGen &&
+			s.reports[id] == nil && row.State != messages.VolumeState_OPEN {
 			r.markDamaged(ctx, row, m, "its file is gone")
 		}
 	}
 }
 
 // lostPart is the reason for setting aside a copy that this log never created.
-const lostPart = "it was made in a part of the log that the cluster has lost: the disks of voters had been restored from an older state"
+const lostPart = "it was made in a part of the log that the cluster has lost: " +
+	"the disks of voters had been restored from an older state"
 
 // seenElsewhere reports whether a sweep before the given time confirmed a complete copy of the volume on another
 // worker. Until then, a copy that the catalog does not know may be the only one.
@@ -162,7 +166,9 @@ func (r *Repair) underWay(job uint64) (out []*messages.PlannedMove) {
 	for _, row := range r.status.GetVolumes() {
 		for _, m := range row.Members {
 			if c := r.copies[replication.Copy{Volume: row.Id, Node: m.Node}]; c != nil && c.job == job {
-				out = append(out, &messages.PlannedMove{Volume: row.Id, From: c.from, To: m.Node, Bytes: row.SealedEnd, Why: "under way"})
+				out = append(out, &messages.PlannedMove{
+					Volume: row.Id, From: c.from, To: m.Node, Bytes: row.SealedEnd, Why: "under way",
+				})
 			}
 		}
 	}

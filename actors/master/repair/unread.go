@@ -29,7 +29,10 @@ const (
 
 // onFileUnread stores a file that can be read from no copy, so that the job names it.
 func (r *Repair) onFileUnread(ctx *runtime.Context, m *messages.FileUnread) {
-	found := unreadFile{m.Version, strings.ToValidUTF8(m.Path[:min(len(m.Path), maxNamedBytes)], "") + " of tenant " + m.Tenant, ctx.Now()}
+	found := unreadFile{
+		m.Version,
+		strings.ToValidUTF8(m.Path[:min(len(m.Path), maxNamedBytes)], "") + " of tenant " + m.Tenant, ctx.Now(),
+	}
 	list := r.unread[m.Volume]
 	if i := slices.IndexFunc(list, func(u unreadFile) bool { return u.version == m.Version }); i >= 0 {
 		list[i] = found

@@ -27,7 +27,9 @@ func leaving(t *testing.T) *yard {
 			y.Status.Workers[i].State = messages.WorkerState_UNREACHABLE
 		}
 	}
-	y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_DRAIN, Subject: "w-1", State: messages.JobState_RUNNING}}
+	y.Status.Jobs = []*messages.JobRow{
+		{Id: 5, Kind: messages.JobKind_DRAIN, Subject: "w-1", State: messages.JobState_RUNNING},
+	}
 	y.keepReporting()
 	y.World.Run(2 * time.Second)
 	return y
@@ -67,7 +69,10 @@ func TestRepair_ACopyThatStopsBecauseItsJobIsPausedIsNoFailure(t *testing.T) {
 	y.World.Run(3 * time.Second)
 	ordered := len(y.orders["w-1"])
 	require.NotZero(t, ordered)
-	stops := &messages.SettleVolumeReply{Header: &messages.Header{}, Volume: 1, Generation: 1, ReplicaGen: 10, Node: "w-1", Error: &messages.Error{Code: "unavailable", Message: "refused"}}
+	stops := &messages.SettleVolumeReply{
+		Header: &messages.Header{}, Volume: 1, Generation: 1, ReplicaGen: 10, Node: "w-1",
+		Error: &messages.Error{Code: "unavailable", Message: "refused"},
+	}
 
 	job.State = messages.JobState_PAUSED
 	y.World.Run(2 * time.Second)
@@ -90,7 +95,9 @@ func TestRepair_ACopyGoesWhenAnotherOneWasReadAMomentAgo(t *testing.T) {
 	y := leaving(t)
 	require.Len(t, y.verifies(), 1)
 	ask := y.verifies()[0]
-	assert.True(t, proto.Equal(&messages.VerifyCopy{Header: ask.Header, Volume: 1, Generation: 1, ReplicaGen: 11, SealedEnd: 1000}, ask))
+	assert.True(t, proto.Equal(&messages.VerifyCopy{
+		Header: ask.Header, Volume: 1, Generation: 1, ReplicaGen: 11, SealedEnd: 1000,
+	}, ask))
 	y.World.Run(25 * time.Second)
 	assert.Len(t, y.verifies(), 3, "an order that is not answered is repeated")
 	assert.Empty(t, y.lost)
@@ -116,7 +123,9 @@ func TestRepair_AChangeOfATierIsFollowedWhateverWasCancelledBefore(t *testing.T)
 		row := y.sealed(1, "w-1")
 		row.Tier = 2
 		now := y.World.Now().UnixMilli()
-		y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_ADAPT, Tier: 2, State: messages.JobState_CANCELLED, EndedUnixMs: now + 1000}}
+		y.Status.Jobs = []*messages.JobRow{
+			{Id: 5, Kind: messages.JobKind_ADAPT, Tier: 2, State: messages.JobState_CANCELLED, EndedUnixMs: now + 1000},
+		}
 		y.Status.Cluster.Tiers = []*messages.TierRow{{Tier: 2, Copies: 2}}
 		if changed > 0 {
 			y.Status.Cluster.Tiers[0].ChangedUnixMs = now + changed
@@ -134,7 +143,9 @@ func TestRepair_ACopyThatIsNotSoundKeepsTheOtherOne(t *testing.T) {
 	for code, damaged := range map[string]bool{"corrupt": true, "conflict": true, "unavailable": false} {
 		t.Run(code, func(t *testing.T) {
 			y := leaving(t)
-			y.tell("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 11, Node: "w-2", Error: &messages.Error{Code: code, Message: "the disk hums"}})
+			y.tell("w-2", &messages.VerifyCopyReply{
+				Volume: 1, ReplicaGen: 11, Node: "w-2", Error: &messages.Error{Code: code, Message: "the disk hums"},
+			})
 			y.World.Run(5 * time.Second)
 			assert.Empty(t, y.lost)
 			assert.Len(t, y.verifies(), 1, "it rests")
@@ -152,13 +163,18 @@ func TestRepair_ACopyThatIsNotSoundKeepsTheOtherOne(t *testing.T) {
 func TestRepair_NamesTheFilesThatNobodyCanReadWhileTheyAre(t *testing.T) {
 	y := newYard(t, 3)
 	row := y.sealed(1, "w-1")
-	row.State, row.Members[0].Verified, row.Members[0].Damaged, row.Members[0].Job = messages.VolumeState_RETIRING, false, true, 3
+	row.State, row.Members[0].Verified, row.Members[0].Damaged, row.Members[0].Job =
+		messages.VolumeState_RETIRING, false, true, 3
 	y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
 	long := "/" + strings.Repeat("ä", 500)
 	tell := func(from, to int) {
 		for n := from; n < to; n++ {
-			y.tell("w-1", &messages.FileUnread{Volume: 1, Tenant: "acme", Path: fmt.Sprintf("%s%d", long, n), Version: uint64(n)})
-			y.tell("w-1", &messages.FileUnread{Volume: 1, Tenant: "acme", Path: fmt.Sprintf("%s%d", long, n), Version: uint64(n)})
+			y.tell("w-1", &messages.FileUnread{
+				Volume: 1, Tenant: "acme", Path: fmt.Sprintf("%s%d", long, n), Version: uint64(n),
+			})
+			y.tell("w-1", &messages.FileUnread{
+				Volume: 1, Tenant: "acme", Path: fmt.Sprintf("%s%d", long, n), Version: uint64(n),
+			})
 		}
 	}
 	newestBlockers := func() (out []string) {

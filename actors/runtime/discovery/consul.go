@@ -35,7 +35,8 @@ func (f *Finder) consulConfig() (*api.Config, error) {
 	}
 	client, err := api.NewHttpClient(conf.Transport, conf.TLSConfig)
 	if err != nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, "discovery", "the CONSUL_ variables for TLS cannot be used: %w", err)
+		return nil, model.Errorf(model.CodeInvalidArgument, "discovery",
+			"the CONSUL_ variables for TLS cannot be used: %w", err)
 	}
 	client.Transport = &patient{finder: f, base: &lasting{base: client.Transport, token: conf.Token}}
 	conf.HttpClient = client

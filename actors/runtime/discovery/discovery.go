@@ -68,12 +68,14 @@ func New(cfg Config) (*Finder, error) {
 	case !slices.Contains([]string{Etcd, Consul, Kubernetes}, cfg.Kind):
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "%q is none of etcd, consul and kubernetes", cfg.Kind)
 	case cfg.Name == "":
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "a name is needed under which the nodes of one cluster register")
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"a name is needed under which the nodes of one cluster register")
 	case cfg.Kind == Consul && len(cfg.Address) > 1:
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"consul needs one address, that of the local agent; %d addresses were given", len(cfg.Address))
 	case cfg.Kind == Kubernetes && len(cfg.Address) > 0:
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "kubernetes discovery uses the pod's service account; give no address")
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"kubernetes discovery uses the pod's service account; give no address")
 	}
 	cfg.Log = cfg.Log.With("discovery", cfg.Kind, "name", cfg.Name)
 	f := &Finder{cfg: cfg, stop: make(chan struct{}), changed: make(chan struct{}, 1)}

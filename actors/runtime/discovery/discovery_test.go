@@ -101,8 +101,10 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 	}
 	client, peer, dir := freeAddress(t), freeAddress(t), t.TempDir()
 	up := func() (kill func()) {
-		cmd := exec.Command(program, "--data-dir", dir, "--listen-client-urls", "http://"+client, "--advertise-client-urls", "http://"+client,
-			"--listen-peer-urls", "http://"+peer, "--initial-advertise-peer-urls", "http://"+peer, "--initial-cluster", "default=http://"+peer)
+		cmd := exec.Command(program, "--data-dir", dir, "--listen-client-urls", "http://"+client,
+			"--advertise-client-urls", "http://"+client,
+			"--listen-peer-urls", "http://"+peer,
+			"--initial-advertise-peer-urls", "http://"+peer, "--initial-cluster", "default=http://"+peer)
 		require.NoError(t, cmd.Start())
 		asked := connected(t, client)
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -127,7 +129,9 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 	// A node that starts during an outage finds the others when it is over, and those
 	// that were there before, whose registrations ran out, are found by it.
 	_, before := start(t, config(0), "127.0.0.1:7011")
-	assert.EventuallyWithT(t, func(c *assert.CollectT) { assert.NotEmpty(c, before.now()) }, patience, 50*time.Millisecond)
+	assert.EventuallyWithT(t, func(c *assert.CollectT) {
+		assert.NotEmpty(c, before.now())
+	}, patience, 50*time.Millisecond)
 	kill()
 	_, during := start(t, config(0), "127.0.0.1:7012")
 	assert.Never(t, func() bool { return len(during.now()) > 0 }, 5*time.Second, 100*time.Millisecond)
@@ -150,7 +154,9 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 			revokeAll(t, asked)
 		}
 	}, patience, 500*time.Millisecond)
-	assert.EventuallyWithT(t, func(c *assert.CollectT) { assert.Contains(c, before.now(), "127.0.0.1:7012") }, patience, 50*time.Millisecond)
+	assert.EventuallyWithT(t, func(c *assert.CollectT) {
+		assert.Contains(c, before.now(), "127.0.0.1:7012")
+	}, patience, 50*time.Millisecond)
 }
 
 // connected is a client of an etcd.
@@ -239,7 +245,8 @@ func TestNew_RefusesWhatCannotWork(t *testing.T) {
 	t.Setenv("ETCDCTL_CACERT", "/nowhere/ca.pem")
 	for _, cfg := range []Config{
 		{Kind: "zookeeper", Name: "ml"}, {Kind: Etcd}, {Kind: Consul, Name: "ml", Address: []string{"a:1", "b:2"}},
-		{Kind: Kubernetes, Name: "ml", Address: []string{"a:1"}}, {Kind: Kubernetes, Name: "ml"}, {Kind: Etcd, Name: "ml"},
+		{Kind: Kubernetes, Name: "ml", Address: []string{"a:1"}}, {Kind: Kubernetes, Name: "ml"},
+		{Kind: Etcd, Name: "ml"},
 	} {
 		cfg.Log = slog.New(slog.DiscardHandler)
 		_, err := New(cfg)
@@ -249,7 +256,8 @@ func TestNew_RefusesWhatCannotWork(t *testing.T) {
 
 func TestAddressesOf_LeavesOutWhatIsNone(t *testing.T) {
 	assert.Equal(t, []string{"a:1", "b:65535"}, addressesOf([]*cluster.Member{
-		{Host: "b", Port: 65535}, {Host: "a", Port: 1}, {Host: "a", Port: 1}, {Host: "", Port: 1}, {Host: "a", Port: 0}, {Host: "a", Port: 65536}, {Host: "own", Port: 9},
+		{Host: "b", Port: 65535}, {Host: "a", Port: 1}, {Host: "a", Port: 1}, {Host: "", Port: 1}, {Host: "a", Port: 0},
+		{Host: "a", Port: 65536}, {Host: "own", Port: 9},
 	}, "own:9"))
 }
 

@@ -36,8 +36,8 @@ func (f *Finder) etcd() (cluster.ClusterProvider, string, error) {
 
 func (f *Finder) etcdConfig() (clientv3.Config, error) {
 	conf := clientv3.Config{
-		Endpoints: f.cfg.Address, DialTimeout: etcdDialTime, DialKeepAliveTime: etcdDialTime, DialKeepAliveTimeout: etcdDialTime,
-		Logger: zap.NewNop(),
+		Endpoints: f.cfg.Address, DialTimeout: etcdDialTime, DialKeepAliveTime: etcdDialTime,
+		DialKeepAliveTimeout: etcdDialTime, Logger: zap.NewNop(),
 	}
 	if len(conf.Endpoints) == 0 {
 		conf.Endpoints = []string{"127.0.0.1:2379"}
@@ -48,14 +48,18 @@ func (f *Finder) etcdConfig() (clientv3.Config, error) {
 	}
 	var err error
 	if conf.TLS, err = etcdTLS(conf.Endpoints); err != nil {
-		return conf, model.Errorf(model.CodeInvalidArgument, "discovery", "ETCDCTL_CACERT, ETCDCTL_CERT or ETCDCTL_KEY cannot be used: %w", err)
+		return conf, model.Errorf(model.CodeInvalidArgument, "discovery",
+			"ETCDCTL_CACERT, ETCDCTL_CERT or ETCDCTL_KEY cannot be used: %w", err)
 	}
 	return conf, nil
 }
 
 // etcdTLS returns the TLS config for etcd, or nil if neither the environment nor the endpoints need one.
 func etcdTLS(endpoints []string) (*tls.Config, error) {
-	info := transport.TLSInfo{TrustedCAFile: os.Getenv("ETCDCTL_CACERT"), CertFile: os.Getenv("ETCDCTL_CERT"), KeyFile: os.Getenv("ETCDCTL_KEY")}
+	info := transport.TLSInfo{
+		TrustedCAFile: os.Getenv("ETCDCTL_CACERT"), CertFile: os.Getenv("ETCDCTL_CERT"),
+		KeyFile: os.Getenv("ETCDCTL_KEY"),
+	}
 	secure := slices.ContainsFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, "https://") })
 	if info.Empty() && info.TrustedCAFile == "" && !secure {
 		return nil, nil

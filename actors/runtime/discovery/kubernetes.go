@@ -19,7 +19,8 @@ func (f *Finder) kubernetes() (cluster.ClusterProvider, string, error) {
 	conf.Wrap(func(base http.RoundTripper) http.RoundTripper { return &patient{finder: f, base: base} })
 	provider, err := k8s.NewWithConfig(conf)
 	if err != nil {
-		return nil, "", model.Errorf(model.CodeInvalidArgument, "discovery", "the Kubernetes API cannot be asked: %w", err)
+		return nil, "", model.Errorf(model.CodeInvalidArgument, "discovery",
+			"the Kubernetes API cannot be asked: %w", err)
 	}
 	return provider, f.cfg.Name, nil
 }
@@ -30,7 +31,8 @@ func (f *Finder) kubernetesConfig() (*rest.Config, error) {
 	}
 	conf, err := rest.InClusterConfig()
 	if err != nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, "discovery", "this process does not run in a pod with a service account: %w", err)
+		return nil, model.Errorf(model.CodeInvalidArgument, "discovery",
+			"this process does not run in a pod with a service account: %w", err)
 	}
 	return conf, nil
 }

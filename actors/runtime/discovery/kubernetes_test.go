@@ -31,9 +31,11 @@ func newFakeKubernetes(t *testing.T) *fakeKubernetes {
 	k := &fakeKubernetes{t: t, pods: make(map[int]*v1.Pod), watchers: make(map[chan watch.Event]bool)}
 	for i := range 3 {
 		k.pods[i] = &v1.Pod{
-			TypeMeta:   metav1.TypeMeta{Kind: "Pod", APIVersion: "v1"},
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("pod-%d", i), Namespace: "ns", UID: types.UID(fmt.Sprint(i))},
-			Status:     v1.PodStatus{Phase: v1.PodRunning, PodIP: "127.0.0.1", PodIPs: []v1.PodIP{{IP: "127.0.0.1"}}},
+			TypeMeta: metav1.TypeMeta{Kind: "Pod", APIVersion: "v1"},
+			ObjectMeta: metav1.ObjectMeta{
+				Name: fmt.Sprintf("pod-%d", i), Namespace: "ns", UID: types.UID(fmt.Sprint(i)),
+			},
+			Status: v1.PodStatus{Phase: v1.PodRunning, PodIP: "127.0.0.1", PodIPs: []v1.PodIP{{IP: "127.0.0.1"}}},
 		}
 	}
 	return k
@@ -66,7 +68,8 @@ func (k *fakeKubernetes) serve(w http.ResponseWriter, r *http.Request, pod int) 
 			Path  string            `json:"path"`
 			Value map[string]string `json:"value"`
 		}
-		if err := json.NewDecoder(r.Body).Decode(&patch); err != nil || len(patch) != 1 || patch[0].Path != "/metadata/labels" {
+		if err := json.NewDecoder(r.Body).Decode(&patch); err != nil || len(patch) != 1 ||
+			patch[0].Path != "/metadata/labels" {
 			http.Error(w, "unexpected patch", http.StatusBadRequest)
 			return
 		}
@@ -118,7 +121,9 @@ func (k *fakeKubernetes) watch(w http.ResponseWriter, r *http.Request) {
 		case e := <-events:
 			raw, err := json.Marshal(e.Object)
 			if err == nil {
-				err = json.NewEncoder(w).Encode(metav1.WatchEvent{Type: string(e.Type), Object: runtime.RawExtension{Raw: raw}})
+				err = json.NewEncoder(w).Encode(metav1.WatchEvent{
+					Type: string(e.Type), Object: runtime.RawExtension{Raw: raw},
+				})
 			}
 			if err != nil {
 				return

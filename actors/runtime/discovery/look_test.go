@@ -19,7 +19,10 @@ func TestLook_WhoseTimeIsOverAtOnceEndsInGoodOrder(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	cluster := newFakeKubernetes(t)
-	configs := []Config{{Kind: Etcd, Address: []string{freeAddress(t)}, Name: "ml"}, {Kind: Consul, Address: []string{freeAddress(t)}, Name: "ml"}}
+	configs := []Config{
+		{Kind: Etcd, Address: []string{freeAddress(t)}, Name: "ml"},
+		{Kind: Consul, Address: []string{freeAddress(t)}, Name: "ml"},
+	}
 	for range 30 { // which goroutine comes first is chance
 		configs = append(configs, Config{Kind: Kubernetes, Name: "ml", API: &rest.Config{Host: cluster.address(0)}})
 	}

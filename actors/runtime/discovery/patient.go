@@ -41,7 +41,8 @@ func (p *patient) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case err != nil:
 		p.failed(err.Error())
-	case resp.StatusCode >= 500, resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden, resp.StatusCode == http.StatusTooManyRequests:
+	case resp.StatusCode >= 500, resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden,
+		resp.StatusCode == http.StatusTooManyRequests:
 		p.failed(r.Method + " " + r.URL.Path + ": " + resp.Status)
 	default:
 		p.finder.reached.Store(true)

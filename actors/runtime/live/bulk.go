@@ -86,7 +86,9 @@ func (n *Node) bulkLane(address string) *bulkLane {
 		b.byAddr = make(map[string]*bulkLane)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &bulkLane{node: n, address: address, wake: make(chan struct{}, 1), back: make(chan struct{}, 1), cancel: cancel}
+	l := &bulkLane{
+		node: n, address: address, wake: make(chan struct{}, 1), back: make(chan struct{}, 1), cancel: cancel,
+	}
 	b.byAddr[address] = l
 	b.wg.Go(func() { l.run(ctx) })
 	return l
@@ -161,7 +163,8 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	if f == nil {
 		return ctx.Err()
 	}
-	// The name is looked up for each connection, as for control messages. gRPC's own resolver also waits for TXT records.
+	// The name is looked up for each connection, as for control messages. gRPC's own resolver also waits for TXT
+	// records.
 	conn, err := grpc.NewClient("passthrough:///"+l.address,
 		append(l.node.plainDialOptions(),
 			grpc.WithInitialWindowSize(bulkWindowBytes), grpc.WithWriteBufferSize(bulkWriteBytes))...)
@@ -173,7 +176,8 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	defer cancel()
 	watchdog := time.AfterFunc(connectTimeout, cancel)
 	defer watchdog.Stop()
-	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, bulkMethod, grpc.ForceCodecV2(newBulkCodec()))
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, bulkMethod,
+		grpc.ForceCodecV2(newBulkCodec()))
 	if err != nil {
 		return err
 	}
@@ -258,6 +262,8 @@ func (n *Node) carry(_ any, stream grpc.ServerStream) error {
 			process.SendUserMessage(pid, f.Envelope)
 			continue
 		}
-		process.SendUserMessage(pid, &actor.MessageEnvelope{Message: f.Envelope, Sender: actor.NewPID(f.SenderAddress, f.SenderPath)})
+		process.SendUserMessage(pid, &actor.MessageEnvelope{
+			Message: f.Envelope, Sender: actor.NewPID(f.SenderAddress, f.SenderPath),
+		})
 	}
 }

@@ -102,14 +102,18 @@ func (c *Config) check() error {
 	}
 	ip := net.ParseIP(host)
 	if c.Advertise == "" && (host == "" || ip != nil && ip.IsUnspecified()) {
-		return model.Errorf(model.CodeInvalidArgument, op, "the RPC address %q is every interface; set an advertised host:port at which other nodes reach it", c.RPC)
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"the RPC address %q is every interface; set an advertised host:port at which other nodes reach it", c.RPC)
 	}
 	if c.TLS == nil && !c.Insecure && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return model.Errorf(model.CodeInvalidArgument, op, "the RPC address %q is not loopback and there is no TLS; any host could command this node: configure certificates, or allow plain TCP explicitly", c.RPC)
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"the RPC address %q is not loopback and there is no TLS; any host could command this node: "+
+				"configure certificates, or allow plain TCP explicitly", c.RPC)
 	}
 	if c.Advertise != "" {
 		if _, port, err := splitAddress(c.Advertise); err != nil || port == 0 {
-			return model.Errorf(model.CodeInvalidArgument, op, "the advertised address %q is not host:port", c.Advertise)
+			return model.Errorf(model.CodeInvalidArgument, op,
+				"the advertised address %q is not host:port", c.Advertise)
 		}
 	}
 	return nil

@@ -32,7 +32,9 @@ func (n *Node) plainDialOptions() []grpc.DialOption {
 		grpc.WithTransportCredentials(secret),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: firstRetry, Multiplier: 2, Jitter: 0.2, MaxDelay: longestRetry},
+			Backoff: backoff.Config{
+				BaseDelay: firstRetry, Multiplier: 2, Jitter: 0.2, MaxDelay: longestRetry,
+			},
 			MinConnectTimeout: connectTimeout,
 		}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(maxFrameBytes), grpc.MaxCallRecvMsgSize(frameOverhead)),
@@ -42,7 +44,10 @@ func (n *Node) plainDialOptions() []grpc.DialOption {
 // dial implements grpc.StreamClientInterceptor. Protoactor sleeps for two seconds in the writer when a connection
 // fails, waits for ever for a peer that accepts and sends nothing, and does not notice a stream that ends cleanly. dial
 // therefore presents each of these failures as a connection that was established and then lost.
-func (n *Node) dial(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (n *Node) dial(
+	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer,
+	opts ...grpc.CallOption,
+) (grpc.ClientStream, error) {
 	l := n.link(cc.Target())
 	ctx, cancel := context.WithCancel(ctx)
 	l.connecting(cancel)
@@ -108,7 +113,8 @@ func (s *outStream) greet(m any) {
 		return
 	}
 	if !s.watchdog.Stop() {
-		s.broken = model.Errorf(model.CodeUnavailable, "connect", "nothing answered within %s (%w)", connectTimeout, s.broken)
+		s.broken = model.Errorf(model.CodeUnavailable, "connect",
+			"nothing answered within %s (%w)", connectTimeout, s.broken)
 	}
 	if message, ok := m.(*remote.RemoteMessage); ok {
 		message.MessageType = &remote.RemoteMessage_ConnectResponse{ConnectResponse: &remote.ConnectResponse{}}

@@ -84,10 +84,12 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 	const op = "ask an actor"
 	header := msg.GetHeader()
 	if header == nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "the %s has no header to carry the request id", runtime.MessageName(msg))
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"the %s has no header to carry the request id", runtime.MessageName(msg))
 	}
 	if e.node.closing.Load() {
-		return nil, model.Errorf(model.CodeUnavailable, op, "the node %s is stopping; ask another node", e.node.config.Node)
+		return nil, model.Errorf(model.CodeUnavailable, op,
+			"the node %s is stopping; ask another node", e.node.config.Node)
 	}
 	id := e.last.Add(1)
 	header.Request = id

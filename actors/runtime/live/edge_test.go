@@ -26,7 +26,9 @@ func always(f scripted) runtime.Producer { return func() runtime.Actor { return 
 // answering replies with the path it was asked about.
 var answering = always(func(ctx *runtime.Context, msg any) {
 	if m, ok := msg.(*messages.Stat); ok {
-		ctx.Reply(&messages.StatReply{Header: &messages.Header{Request: m.Header.Request}, Applied: uint64(len(m.Path))})
+		ctx.Reply(&messages.StatReply{
+			Header: &messages.Header{Request: m.Header.Request}, Applied: uint64(len(m.Path)),
+		})
 	}
 })
 

@@ -24,12 +24,17 @@ func FuzzScreen(f *testing.F) {
 	watch, err := proto.Marshal(&actor.Watch{Watcher: actor.NewPID("127.0.0.1:1", "w")})
 	require.NoError(f, err)
 	for _, b := range []*remote.MessageBatch{
-		{TypeNames: []string{envelopeType}, Targets: []*actor.PID{actor.NewPID("", "node/log")}, Envelopes: []*remote.MessageEnvelope{{MessageData: envelope}}},
-		{TypeNames: []string{watchType}, Targets: []*actor.PID{actor.NewPID("", "node/log")}, Envelopes: []*remote.MessageEnvelope{{MessageData: watch}}},
-		{TypeNames: []string{terminatedType, "actor.Stop"}, Targets: []*actor.PID{actor.NewPID("x", "guardian$1")}, Envelopes: []*remote.MessageEnvelope{{TypeId: 1}, {Target: -1}, {Sender: 9}}},
+		{TypeNames: []string{envelopeType}, Targets: []*actor.PID{actor.NewPID("", "node/log")},
+			Envelopes: []*remote.MessageEnvelope{{MessageData: envelope}}},
+		{TypeNames: []string{watchType}, Targets: []*actor.PID{actor.NewPID("", "node/log")},
+			Envelopes: []*remote.MessageEnvelope{{MessageData: watch}}},
+		{TypeNames: []string{terminatedType, "actor.Stop"}, Targets: []*actor.PID{actor.NewPID("x", "guardian$1")},
+			Envelopes: []*remote.MessageEnvelope{{TypeId: 1}, {Target: -1}, {Sender: 9}}},
 		{},
 	} {
-		data, err := proto.Marshal(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b}})
+		data, err := proto.Marshal(&remote.RemoteMessage{
+			MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b},
+		})
 		require.NoError(f, err)
 		f.Add(data)
 	}

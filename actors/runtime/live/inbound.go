@@ -40,7 +40,8 @@ func (n *Node) startRemote() (err error) {
 	n.remote = remote.NewRemote(n.system, config)
 	defer func() {
 		if r := recover(); r != nil {
-			err = model.Errorf(model.CodeUnavailable, "start node", "the RPC address %s cannot be used: %s; free it or choose another", n.config.RPC, lastOf(fmt.Sprint(r)))
+			err = model.Errorf(model.CodeUnavailable, "start node",
+				"the RPC address %s cannot be used: %s; free it or choose another", n.config.RPC, lastOf(fmt.Sprint(r)))
 		}
 	}()
 	n.remote.Start()
@@ -62,15 +63,18 @@ func (n *Node) serverOptions() []grpc.ServerOption {
 		grpc.MaxHeaderListSize(maxStreamHeaderBytes),
 		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: keepaliveInterval / 2, PermitWithoutStream: true}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+			MinTime: keepaliveInterval / 2, PermitWithoutStream: true,
+		}),
 		grpc.UnaryInterceptor(refuseUnary),
 		grpc.ForceServerCodecV2(newBulkCodec()),
 		grpc.UnknownServiceHandler(n.carry),
 		grpc.InitialWindowSize(bulkWindowBytes),
 		grpc.InitialConnWindowSize(2 * bulkWindowBytes),
-		grpc.StreamInterceptor(func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-			return handler(srv, &inStream{stream, n})
-		}),
+		grpc.StreamInterceptor(
+			func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+				return handler(srv, &inStream{stream, n})
+			}),
 	}
 	secret := insecure.NewCredentials()
 	if n.config.TLS != nil {
@@ -138,7 +142,8 @@ func (n *Node) screen(b *remote.MessageBatch) {
 // screenOne reports whether protoactor shall deliver e; an error says why it is refused.
 func (n *Node) screenOne(b *remote.MessageBatch, e *remote.MessageEnvelope) (deliver bool, err error) {
 	within := func(i int32, length int) bool { return i >= 0 && int(i) < length }
-	if !within(e.TypeId, len(b.TypeNames)) || !within(e.Target, len(b.Targets)) || !within(e.Sender, len(b.Senders)+1) || e.SerializerId != 0 {
+	if !within(e.TypeId, len(b.TypeNames)) || !within(e.Target, len(b.Targets)) ||
+		!within(e.Sender, len(b.Senders)+1) || e.SerializerId != 0 {
 		return false, fmt.Errorf("malformed frame")
 	}
 	if e.Sender > 0 && b.Senders[e.Sender-1].GetAddress() == n.system.Address() {

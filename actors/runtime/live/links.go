@@ -182,6 +182,7 @@ func (n *Node) Stats() Stats {
 // countDrop counts a message that was not sent, and logs some of them.
 func (n *Node) countDrop(c *atomic.Uint64, address, why string) {
 	if count, log := runtime.Count(c); log {
-		n.log.Warn("messages to a peer dropped", slog.String("address", address), slog.String("reason", why), slog.Uint64("count", count))
+		n.log.Warn("messages to a peer dropped", slog.String("address", address), slog.String("reason", why),
+			slog.Uint64("count", count))
 	}
 }

@@ -26,10 +26,12 @@ func (n *Node) misfit(address string, cause error) error {
 	switch secure := n.config.TLS != nil; {
 	case !secure && has("error reading server preface") && has("EOF", "connection reset by peer"):
 		return model.Errorf(model.CodeUnauthenticated, op,
-			"%s closed the connection at once. If its cluster uses TLS, this node must, too: give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca", address)
+			"%s closed the connection at once. If its cluster uses TLS, this node must, too: "+
+				"give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca", address)
 	case secure && has("first record does not look like a TLS handshake"):
 		return model.Errorf(model.CodeUnauthenticated, op,
-			"%s speaks without TLS, and this node only with it. Start that one with --tls-cert, --tls-key and --tls-ca, or this one without them", address)
+			"%s speaks without TLS, and this node only with it. Start that one with --tls-cert, "+
+				"--tls-key and --tls-ca, or this one without them", address)
 	case secure && has("certificate signed by unknown authority"):
 		return model.Errorf(model.CodeUnauthenticated, op,
 			"the certificate of %s is not signed by this node's authority. All nodes of a cluster need certificates "+

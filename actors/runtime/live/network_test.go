@@ -257,10 +257,14 @@ func TestNew_RefusesAConfigThatCannotWork(t *testing.T) {
 		{"no id", live.Config{FS: noDisk}, model.CodeInvalidArgument, "no id"},
 		{"no disk", live.Config{Node: "n-a"}, model.CodeInvalidArgument, "no data directory"},
 		{"no port", live.Config{Node: "n-a", FS: noDisk, RPC: "127.0.0.1"}, model.CodeInvalidArgument, "host:port"},
-		{"every interface", live.Config{Node: "n-a", FS: noDisk, RPC: ":7000", Insecure: true}, model.CodeInvalidArgument, "advertised"},
-		{"plain outside loopback", live.Config{Node: "n-a", FS: noDisk, RPC: "10.1.2.3:7000"}, model.CodeInvalidArgument, "not loopback"},
-		{"bad advertised address", live.Config{Node: "n-a", FS: noDisk, RPC: "127.0.0.1:0", Advertise: "here"}, model.CodeInvalidArgument, "advertised"},
-		{"taken port", live.Config{Node: "n-a", FS: noDisk, RPC: taken.Addr().String()}, model.CodeUnavailable, "in use"},
+		{"every interface", live.Config{Node: "n-a", FS: noDisk, RPC: ":7000", Insecure: true},
+			model.CodeInvalidArgument, "advertised"},
+		{"plain outside loopback", live.Config{Node: "n-a", FS: noDisk, RPC: "10.1.2.3:7000"},
+			model.CodeInvalidArgument, "not loopback"},
+		{"bad advertised address", live.Config{Node: "n-a", FS: noDisk, RPC: "127.0.0.1:0", Advertise: "here"},
+			model.CodeInvalidArgument, "advertised"},
+		{"taken port", live.Config{Node: "n-a", FS: noDisk, RPC: taken.Addr().String()},
+			model.CodeUnavailable, "in use"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.config.Log = quiet

@@ -67,7 +67,9 @@ func New(config Config) (*Node, error) {
 		n.tracer = spans.New(config.Tracer)
 	}
 	n.peers.Store(&map[model.NodeID]runtime.Place{})
-	n.system = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(runtime.Demoted(n.log.Handler())) }))
+	n.system = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
+		return slog.New(runtime.Demoted(n.log.Handler()))
+	}))
 	n.system.ID = string(config.Node)
 	n.system.ProcessRegistry.Address = string(config.Node)
 	// Generated names must differ from those of earlier incarnations.

@@ -37,7 +37,8 @@ func (n *Node) countOneWay(l *link, now time.Time) {
 	}
 	l.unreached++
 	if l.unreached >= oneWayAfter && l.unreached&(l.unreached-1) == 0 && !n.silent.Load() {
-		n.log.Warn("a node speaks to this one, and this one cannot connect to it; open its port to this machine in the firewall, or correct --advertise on that node",
+		n.log.Warn("a node speaks to this one, and this one cannot connect to it; "+
+			"open its port to this machine in the firewall, or correct --advertise on that node",
 			slog.String("address", l.address), slog.Int("attempts", l.unreached))
 	}
 }
@@ -49,8 +50,9 @@ func (n *Node) OneWay() (notices []string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.unreached >= oneWayAfter && time.Now().UnixNano()-l.lostAt.Load() < int64(oneWayFor) {
-			notices = append(notices, fmt.Sprintf("this node cannot connect to %s, though the node there speaks to it: "+
-				"open that port to this machine in the firewall, or correct --advertise on that node", l.address))
+			notices = append(notices,
+				fmt.Sprintf("this node cannot connect to %s, though the node there speaks to it: "+
+					"open that port to this machine in the firewall, or correct --advertise on that node", l.address))
 		}
 		return true
 	})

@@ -28,7 +28,8 @@ func TestNetwork_APeerThatSpeaksAndCannotBeReachedIsNamed(t *testing.T) {
 		}
 	}))
 	say := func() {
-		b.System().Root.RequestWithCustomSender(b.Peer("n-a", "echo"), &messages.Stat{Path: "are you there?"}, b.System().NewLocalPID("asker"))
+		b.System().Root.RequestWithCustomSender(b.Peer("n-a", "echo"), &messages.Stat{Path: "are you there?"},
+			b.System().NewLocalPID("asker"))
 	}
 	eventually(t, func() bool { say(); return len(a.OneWay()) > 0 })
 	assert.Contains(t, a.OneWay()[0], "this node cannot connect to "+nobody+", though the node there speaks to it")

@@ -15,7 +15,9 @@ type currentTLS struct{ now func() *tls.Config }
 var _ credentials.TransportCredentials = currentTLS{}
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (c currentTLS) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c currentTLS) ClientHandshake(
+	ctx context.Context, authority string, raw net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	return credentials.NewTLS(c.now().Clone()).ClientHandshake(ctx, authority, raw)
 }
 

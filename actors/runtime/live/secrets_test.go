@@ -30,14 +30,19 @@ func TestTLS_ACallWithoutACertificateIsRefusedOnEveryMethod(t *testing.T) {
 	n := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0", TLS: fixed(ours)})
 	var heard counting
 	spawn(t, n, "sink", heard.producer())
-	envelope := &messages.Envelope{Type: "tiercel.v1.Stat", Payload: encode(t, &messages.Stat{Path: "in"}), Origin: "n-evil", Incarnation: 1}
+	envelope := &messages.Envelope{
+		Type: "tiercel.v1.Stat", Payload: encode(t, &messages.Stat{Path: "in"}), Origin: "n-evil", Incarnation: 1,
+	}
 	for _, c := range []struct {
 		name   string
 		secret credentials.TransportCredentials
 	}{
 		{"plain", insecure.NewCredentials()},
 		{"no certificate", credentials.NewTLS(&tls.Config{RootCAs: ours.RootCAs, MinVersion: tls.VersionTLS13})},
-		{"a certificate of somebody else", credentials.NewTLS(&tls.Config{RootCAs: ours.RootCAs, Certificates: authority(t).Certificates, MinVersion: tls.VersionTLS13})},
+		{"a certificate of somebody else",
+			credentials.NewTLS(&tls.Config{
+				RootCAs: ours.RootCAs, Certificates: authority(t).Certificates, MinVersion: tls.VersionTLS13,
+			})},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			conn, err := grpc.NewClient(n.Address(), grpc.WithTransportCredentials(c.secret))
@@ -47,10 +52,13 @@ func TestTLS_ACallWithoutACertificateIsRefusedOnEveryMethod(t *testing.T) {
 			require.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
 			stream, err := remote.NewRemotingClient(conn).Receive(t.Context())
 			if err == nil {
-				_ = stream.Send(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: &remote.MessageBatch{
-					TypeNames: []string{"tiercel.v1.Envelope"}, Targets: []*actor.PID{actor.NewPID(n.Address(), "sink")},
-					Envelopes: []*remote.MessageEnvelope{{MessageData: encode(t, envelope)}},
-				}}})
+				_ = stream.Send(
+					&remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{
+						MessageBatch: &remote.MessageBatch{
+							TypeNames: []string{"tiercel.v1.Envelope"},
+							Targets:   []*actor.PID{actor.NewPID(n.Address(), "sink")},
+							Envelopes: []*remote.MessageEnvelope{{MessageData: encode(t, envelope)}},
+						}}})
 				_, err = stream.Recv()
 			}
 			assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
@@ -122,13 +130,16 @@ func TestTLS_ANodeThatDoesNotFitSaysOnceWhatToSet(t *testing.T) {
 		joins, member func() *tls.Config
 		want          string
 	}{
-		{"without TLS", nil, fixed(ours), "closed the connection at once. If its cluster uses TLS, this node must, too: give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca"},
+		{"without TLS", nil, fixed(ours), "closed the connection at once. If its cluster uses TLS, this node must, " +
+			"too: give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca"},
 		{"with TLS where there is none", fixed(ours), nil, "speaks without TLS, and this node only with it"},
 		{"of another authority", fixed(authority(t)), fixed(ours), "is not signed by this node's authority"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var log lockedLog
-			a := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0", TLS: c.joins, Log: slog.New(slog.NewTextHandler(&log, nil))})
+			a := start(t, live.Config{
+				Node: "n-a", RPC: "127.0.0.1:0", TLS: c.joins, Log: slog.New(slog.NewTextHandler(&log, nil)),
+			})
 			b := start(t, live.Config{Node: "n-b", RPC: "127.0.0.1:0", TLS: c.member})
 			introduce(a, b)
 			eventually(t, func() bool {

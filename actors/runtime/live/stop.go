@@ -34,7 +34,8 @@ func (n *Node) stop() error {
 		}
 	}
 	if err := n.offloads.wait(ctx); err != nil && failed == nil {
-		failed = model.Errorf(model.CodeDeadlineExceeded, "stop node", "offloaded work has not ended within %v: %w", n.config.StopTimeout, err)
+		failed = model.Errorf(model.CodeDeadlineExceeded, "stop node",
+			"offloaded work has not ended within %v: %w", n.config.StopTimeout, err)
 	}
 	n.stopBulk()
 	n.stopRemote()
@@ -61,7 +62,8 @@ func (n *Node) stopActor(ctx context.Context, number int, pid *actor.PID) error 
 	case <-waiter.ended:
 		return nil
 	case <-ctx.Done():
-		return model.Errorf(model.CodeDeadlineExceeded, "stop node", "the actor %s has not ended within %v: %w", pid.Id, n.config.StopTimeout, ctx.Err())
+		return model.Errorf(model.CodeDeadlineExceeded, "stop node",
+			"the actor %s has not ended within %v: %w", pid.Id, n.config.StopTimeout, ctx.Err())
 	}
 }
 

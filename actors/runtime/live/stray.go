@@ -44,21 +44,27 @@ func (s *strayHTTP) Clone() credentials.TransportCredentials {
 }
 
 // strayMethods are the first four bytes of the requests that clients send.
-var strayMethods = map[string]bool{"GET ": true, "HEAD": true, "PUT ": true, "POST": true, "DELE": true, "OPTI": true, "PATC": true}
+var strayMethods = map[string]bool{
+	"GET ": true, "HEAD": true, "PUT ": true, "POST": true, "DELE": true, "OPTI": true, "PATC": true,
+}
 
 func (s *strayHTTP) answer(raw net.Conn) {
 	message := "this is the port for nodes (--rpc); use that for clients (--http)"
 	if s.use != "" {
 		message = "this is the port for nodes; use " + s.use
 	}
-	body, err := json.Marshal(map[string]any{"error": map[string]string{"code": "invalid_argument", "message": message}})
+	body, err := json.Marshal(map[string]any{
+		"error": map[string]string{"code": "invalid_argument", "message": message},
+	})
 	if err != nil {
 		return
 	}
 	// Best effort: the connection is closed either way.
-	_, _ = fmt.Fprintf(raw, "HTTP/1.1 421 Misdirected Request\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s\n", len(body)+1, body)
+	_, _ = fmt.Fprintf(raw, "HTTP/1.1 421 Misdirected Request\r\nContent-Type: application/json\r\nConnection: "+
+		"close\r\nContent-Length: %d\r\n\r\n%s\n", len(body)+1, body)
 	// Drain the request. Closing with unread data resets the connection, and the client may lose the answer.
-	if half, ok := raw.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil && raw.SetReadDeadline(time.Now().Add(strayLinger)) == nil {
+	if half, ok := raw.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil &&
+		raw.SetReadDeadline(time.Now().Add(strayLinger)) == nil {
 		_, _ = io.CopyN(io.Discard, raw, strayDrained)
 	}
 }

@@ -48,14 +48,18 @@ func (n *Node) endWatches(address string) {
 	delete(n.watches.byAddress, address)
 	n.watches.mu.Unlock()
 	for key := range ended {
-		n.tell(key, &actor.Terminated{Who: actor.NewPID(address, key.watchee), Why: actor.TerminatedReason_AddressTerminated})
+		n.tell(key, &actor.Terminated{
+			Who: actor.NewPID(address, key.watchee), Why: actor.TerminatedReason_AddressTerminated,
+		})
 	}
 }
 
 // endWatch sends Terminated for one watch, unless it has already ended.
 func (n *Node) endWatch(address string, key watchKey) {
 	if n.removeWatch(address, key) {
-		n.tell(key, &actor.Terminated{Who: actor.NewPID(address, key.watchee), Why: actor.TerminatedReason_AddressTerminated})
+		n.tell(key, &actor.Terminated{
+			Who: actor.NewPID(address, key.watchee), Why: actor.TerminatedReason_AddressTerminated,
+		})
 	}
 }
 

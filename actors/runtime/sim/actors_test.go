@@ -96,7 +96,8 @@ func gossiping(seed uint64, nodes int) *sim.World {
 		ids[i] = model.NodeID(fmt.Sprintf("n-%d", i))
 	}
 	for i, id := range ids {
-		w.AddNode(id, vfs.NewMemFS(seed+uint64(i)), 1, boots("gossip", func() runtime.Actor { return &gossip{peers: ids} }))
+		w.AddNode(id, vfs.NewMemFS(seed+uint64(i)), 1,
+			boots("gossip", func() runtime.Actor { return &gossip{peers: ids} }))
 	}
 	w.SetChaos(sim.Chaos{Drop: 0.01, Duplicate: 0.01, Reorder: 0.05})
 	var fault func()

@@ -110,7 +110,9 @@ func BenchmarkWorld_Events(b *testing.B) {
 		})))
 	}
 	a := w.Node("n-a").Runtime().(runtime.Host)
-	a.System().Root.RequestWithCustomSender(a.Peer("n-b", "asker"), &messages.Stat{Path: "/a/path", Header: &messages.Header{Request: 1}}, a.Local("asker"))
+	a.System().Root.RequestWithCustomSender(a.Peer("n-b", "asker"), &messages.Stat{
+		Path: "/a/path", Header: &messages.Header{Request: 1},
+	}, a.Local("asker"))
 	b.ReportAllocs()
 	for b.Loop() {
 		if !w.Step() {

@@ -303,7 +303,9 @@ func TestSupervision_AStopFromOutsideIsNotUndoneByARestartThatWasDue(t *testing.
 		send(n, "n-a", "fragile", "boom")
 		requireSoon(t, w, func() bool { return n.Counters().Panics.Load() == 1 })
 		host := n.Runtime().(runtime.Host)
-		w.At(10*time.Millisecond-time.Duration(w.Rand().IntN(60))*time.Microsecond, func() { host.System().Root.Stop(host.Local("fragile")) })
+		w.At(10*time.Millisecond-time.Duration(w.Rand().IntN(60))*time.Microsecond, func() {
+			host.System().Root.Stop(host.Local("fragile"))
+		})
 		w.Run(time.Second)
 		_, err = n.Runtime().SpawnRoot("fragile", always(func(*runtime.Context, any) {}))
 		require.NoError(t, err, "seed %d: the actor has ended and its name is free", seed)
@@ -337,7 +339,9 @@ func TestSupervision_AChildStoppedByItsParentIsNotStartedAgain(t *testing.T) {
 		w.Run(time.Millisecond)
 		send(n, "n-a", "parent/child", "boom")
 		requireSoon(t, w, func() bool { return n.Counters().Panics.Load() == 1 })
-		w.At(10*time.Millisecond+time.Duration(w.Rand().IntN(40)-20)*time.Microsecond, func() { send(n, "n-a", "parent", "stop") })
+		w.At(10*time.Millisecond+time.Duration(w.Rand().IntN(40)-20)*time.Microsecond, func() {
+			send(n, "n-a", "parent", "stop")
+		})
 		w.Run(time.Second)
 	}
 }

@@ -176,7 +176,9 @@ func (p *process) accept(f *frame) {
 		process.SendUserMessage(pid, &envelope)
 		return
 	}
-	process.SendUserMessage(pid, &actor.MessageEnvelope{Message: &envelope, Sender: actor.NewPID(f.sender.Address, f.sender.Id)})
+	process.SendUserMessage(pid, &actor.MessageEnvelope{
+		Message: &envelope, Sender: actor.NewPID(f.sender.Address, f.sender.Id),
+	})
 }
 
 // Cut drops all messages from one node to another, including those in flight, until Heal. The other direction keeps

@@ -101,7 +101,8 @@ func TestNetwork_IsolateAndHealAll(t *testing.T) {
 	w := sim.NewWorld(1, sim.Options{})
 	var words []string
 	for i := range 3 {
-		w.AddNode(w.Client(fmt.Sprintf("c-%d", i)).ID()+"-sink", vfs.NewMemFS(uint64(i)), 1, boots("sink", collector(&words)))
+		w.AddNode(w.Client(fmt.Sprintf("c-%d", i)).ID()+"-sink", vfs.NewMemFS(uint64(i)), 1,
+			boots("sink", collector(&words)))
 	}
 	w.Isolate("c-0-sink")
 	send(w.Node("c-0"), "c-0-sink", "sink", "lost")

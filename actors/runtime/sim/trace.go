@@ -34,6 +34,7 @@ func (w *World) record(p *process, actorName, kind, message string, bytes []byte
 	_, _ = w.hash.Write(bytes)
 	if w.trace != nil {
 		// The trace is only a debugging aid, so write errors are ignored.
-		_, _ = fmt.Fprintf(w.trace, "%14v %s.%d %s: %s %s %dB\n", w.now, node, incarnation, actorName, kind, message, len(bytes))
+		_, _ = fmt.Fprintf(w.trace, "%14v %s.%d %s: %s %s %dB\n", w.now, node, incarnation, actorName, kind,
+			message, len(bytes))
 	}
 }

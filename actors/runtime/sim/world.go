@@ -79,12 +79,16 @@ func (w *World) addNode(n *Node) *Node {
 
 // AddCopy adds a node with its own address that claims another node's identity, as if it was started on a copy of that
 // node's disk. Messages addressed to that identity still go to the original.
-func (w *World) AddCopy(address, of model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error) *Node {
+func (w *World) AddCopy(
+	address, of model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error,
+) *Node {
 	return w.addNode(&Node{id: address, identity: of, fs: fs, incarnation: incarnation, boot: boot})
 }
 
 // AddNodeAt is AddNode for a node whose address is not its id.
-func (w *World) AddNodeAt(address string, id model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error) *Node {
+func (w *World) AddNodeAt(
+	address string, id model.NodeID, fs *vfs.MemFS, incarnation uint64, boot func(rt runtime.Runtime) error,
+) *Node {
 	return w.addNode(&Node{id: id, identity: id, address: address, fs: fs, incarnation: incarnation, boot: boot})
 }
 
@@ -92,7 +96,10 @@ func (w *World) AddNodeAt(address string, id model.NodeID, fs *vfs.MemFS, incarn
 // knows the address of every node.
 func (w *World) Client(name string) *Node {
 	id := model.NodeID(name)
-	return w.addNode(&Node{id: id, identity: id, client: true, fs: vfs.NewMemFS(w.random.Uint64()), incarnation: 1, boot: func(runtime.Runtime) error { return nil }})
+	return w.addNode(&Node{
+		id: id, identity: id, client: true, fs: vfs.NewMemFS(w.random.Uint64()), incarnation: 1,
+		boot: func(runtime.Runtime) error { return nil },
+	})
 }
 
 // at returns the node that has an address now, or nil. An address may be a name for a node, see NameOf.

@@ -28,7 +28,11 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fa
 			fail(w, 400, "invalid_argument", err.Error())
 			return
 		}
-		item := api.BatchItem{Index: len(answer.Items), Path: strings.TrimSuffix(r.URL.Query().Get("prefix"), "/") + "/" + strings.TrimPrefix(path, "/"), Status: 201}
+		item := api.BatchItem{
+			Index:  len(answer.Items),
+			Path:   strings.TrimSuffix(r.URL.Query().Get("prefix"), "/") + "/" + strings.TrimPrefix(path, "/"),
+			Status: 201,
+		}
 		code := ""
 		if fault.Refuse != nil {
 			code = fault.Refuse(item.Path)
@@ -43,7 +47,10 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fa
 			s.Lock()
 			f := s.storeOnce(tenant, item.Path, r.Header.Get("Idempotency-Key"), content, header)
 			s.Unlock()
-			item.Receipt = &api.Receipt{Path: item.Path, Version: f.Version, SizeBytes: int64(len(content)), ETag: f.ETag(), ChecksumCRC32C: Checksum(content)}
+			item.Receipt = &api.Receipt{
+				Path: item.Path, Version: f.Version, SizeBytes: int64(len(content)), ETag: f.ETag(),
+				ChecksumCRC32C: Checksum(content),
+			}
 			answer.Stored++
 		}
 		answer.Items = append(answer.Items, item)

@@ -86,7 +86,9 @@ func New(t testing.TB) *Server {
 
 // Start starts a server that ends with the process.
 func Start() *Server {
-	s := &Server{Tenants: map[string]map[string]File{}, PageLimit: 1000, keys: map[string]File{}, done: make(chan struct{})}
+	s := &Server{
+		Tenants: map[string]map[string]File{}, PageLimit: 1000, keys: map[string]File{}, done: make(chan struct{}),
+	}
 	s.Server = httptest.NewServer(http.HandlerFunc(s.serve))
 	return s
 }
@@ -124,7 +126,10 @@ func (s *Server) Count(prefix string) int {
 
 func (s *Server) store(tenant, path string, content []byte, h http.Header) File {
 	s.version++
-	f := File{Content: content, Version: s.version, Tier: h.Get("X-Storage-Tier"), Meta: http.Header{}, Modified: time.Unix(1700000000, 0).UTC()}
+	f := File{
+		Content: content, Version: s.version, Tier: h.Get("X-Storage-Tier"), Meta: http.Header{},
+		Modified: time.Unix(1700000000, 0).UTC(),
+	}
 	for name, v := range h {
 		if strings.HasPrefix(name, "X-Meta-") {
 			f.Meta[name] = v

@@ -26,7 +26,10 @@ func vendorKeys(t *testing.T) Keys {
 }
 
 func sample() Licence {
-	return Licence{ID: "l-1", Customer: "Beispiel Größe GmbH", Level: license.Professional, Issued: now, Expires: now.Add(24 * time.Hour)}
+	return Licence{
+		ID: "l-1", Customer: "Beispiel Größe GmbH", Level: license.Professional, Issued: now,
+		Expires: now.Add(24 * time.Hour),
+	}
 }
 
 func issued(t *testing.T, l Licence, key ed25519.PrivateKey) string {
@@ -41,7 +44,8 @@ func TestText_IsReadByPeopleAndComesBackAsItWas(t *testing.T) {
 	text := issued(t, l, vendor)
 	lines := strings.Split(text, "\n")
 	assert.Equal(t, []string{
-		"TIERCEL LICENSE 1", "use: production", "id: l-1", "customer: Beispiel Größe GmbH", "level: professional", "issued: 2026-11-27T12:00:00Z",
+		"TIERCEL LICENSE 1", "use: production", "id: l-1", "customer: Beispiel Größe GmbH", "level: professional",
+		"issued: 2026-11-27T12:00:00Z",
 		"expires: 2026-11-28T12:00:00Z", "max-workers: 4", "cluster: c-0123456789abcdef",
 	}, lines[:9])
 	got, err := vendorKeys(t).Verify(text)
@@ -57,7 +61,9 @@ func TestText_IsReadByPeopleAndComesBackAsItWas(t *testing.T) {
 
 func TestVerify_TakesWhatMailDoesToLineEnds(t *testing.T) {
 	text := issued(t, sample(), vendor)
-	for _, worn := range []string{strings.ReplaceAll(text, "\n", "\r\n"), "\n  " + text + "\n\n", strings.TrimSuffix(text, "\n")} {
+	for _, worn := range []string{
+		strings.ReplaceAll(text, "\n", "\r\n"), "\n  " + text + "\n\n", strings.TrimSuffix(text, "\n"),
+	} {
 		_, err := vendorKeys(t).Verify(worn)
 		assert.NoError(t, err)
 	}
@@ -84,7 +90,8 @@ func TestVerify_EachThingThatIsWrongHasAReasonOfItsOwn(t *testing.T) {
 	}{
 		{"nothing", "", ReasonTruncated, "copy the whole file"},
 		{"the beginning", "TIERCEL LIC", ReasonTruncated, "copy the whole file"},
-		{"no signature", text[:strings.LastIndex(text, "signature")], ReasonTruncated, "its last line, the signature, is missing"},
+		{"no signature", text[:strings.LastIndex(text, "signature")], ReasonTruncated,
+			"its last line, the signature, is missing"},
 		{"half a signature", text[:len(text)-20], ReasonTruncated, "the signature is not complete"},
 		{"an empty signature", strings.Replace(text, signature, "\n", 1), ReasonTruncated, ""},
 		{"something else", "-----BEGIN CERTIFICATE-----\n", ReasonMalformed, "does not begin with the line"},
@@ -92,30 +99,42 @@ func TestVerify_EachThingThatIsWrongHasAReasonOfItsOwn(t *testing.T) {
 		{"another format", strings.Replace(text, "LICENSE 1", "LICENSE 2", 1), ReasonMalformed, ""},
 		{"too long", text + strings.Repeat(" ", MaxTextBytes), ReasonTooLong, "at most 4096"},
 		{"a long value", resigned(t, replace("l-1", strings.Repeat("x", 300)), vendor), ReasonTooLong, "at most 200"},
-		{"many lines", resigned(t, func(s string) string { return s + strings.Repeat("a: b\n", 30) }, vendor), ReasonMalformed, "at most 16"},
+		{"many lines", resigned(t, func(s string) string { return s + strings.Repeat("a: b\n", 30) }, vendor),
+			ReasonMalformed, "at most 16"},
 		{"two licences", text + text, ReasonMalformed, ""},
 		{"something after it", text + "and more\n", ReasonMalformed, "follows the signature"},
-		{"a higher level", strings.Replace(text, "professional", "enterprise", 1), ReasonForged, "changed after it was signed"},
-		{"a later end", strings.Replace(text, "2026-11-28", "2036-11-28", 1), ReasonForged, "changed after it was signed"},
+		{"a higher level", strings.Replace(text, "professional", "enterprise", 1), ReasonForged,
+			"changed after it was signed"},
+		{"a later end", strings.Replace(text, "2026-11-28", "2036-11-28", 1), ReasonForged,
+			"changed after it was signed"},
 		{"another customer", strings.Replace(text, "Beispiel", "Beispiol", 1), ReasonForged, ""},
-		{"another signature", strings.Replace(text, signature, base64.StdEncoding.EncodeToString(make([]byte, 64))+"\n", 1), ReasonForged, ""},
-		{"a longer signature", strings.Replace(text, signature, base64.StdEncoding.EncodeToString(make([]byte, 66))+"\n", 1), ReasonForged, ""},
+		{"another signature", strings.Replace(text, signature, base64.StdEncoding.EncodeToString(make([]byte, 64))+"\n",
+			1), ReasonForged, ""},
+		{"a longer signature", strings.Replace(text, signature,
+			base64.StdEncoding.EncodeToString(make([]byte, 66))+"\n", 1), ReasonForged, ""},
 		{"a foreign key", issued(t, sample(), other), ReasonForeignKey, "for another product or build"},
-		{"a foreign key that claims to be ours", strings.Replace(issued(t, sample(), other), Fingerprint(other.Public().(ed25519.PublicKey)),
-			Fingerprint(vendor.Public().(ed25519.PublicKey)), 1), ReasonForged, ""},
+		{"a foreign key that claims to be ours",
+			strings.Replace(issued(t, sample(), other), Fingerprint(other.Public().(ed25519.PublicKey)),
+				Fingerprint(vendor.Public().(ed25519.PublicKey)), 1), ReasonForged, ""},
 		{"a development licence", issued(t, sample(), DevelopmentKey()), ReasonDevelopment, "built with a release key"},
 		{"an unknown level", resigned(t, replace("professional", "platinum"), vendor), ReasonUnknownLevel, "platinum"},
 		{"a field more", resigned(t, replace("level:", "extra: 1\nlevel:"), vendor), ReasonMalformed, "in their order"},
 		{"a field twice", resigned(t, replace("level:", "id: l-1\nlevel:"), vendor), ReasonMalformed, "in their order"},
 		{"a field less", resigned(t, replace("id: l-1\n", ""), vendor), ReasonMalformed, ""},
-		{"another order", resigned(t, replace("id: l-1\ncustomer: Beispiel Größe GmbH", "customer: Beispiel Größe GmbH\nid: l-1"), vendor), ReasonMalformed, "in their order"},
+		{"another order",
+			resigned(t, replace("id: l-1\ncustomer: Beispiel Größe GmbH", "customer: Beispiel Größe GmbH\nid: l-1"),
+				vendor), ReasonMalformed, "in their order"},
 		{"a line without a colon", resigned(t, replace("id: l-1", "id l-1"), vendor), ReasonMalformed, "name: value"},
-		{"a time of its own kind", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27"), vendor), ReasonMalformed, "issued"},
-		{"a time with an offset", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27T12:00:00+01:00"), vendor), ReasonMalformed, "issued"},
-		{"an end before its beginning", resigned(t, replace("2026-11-28", "2026-11-26"), vendor), ReasonMalformed, "not after"},
+		{"a time of its own kind", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27"), vendor),
+			ReasonMalformed, "issued"},
+		{"a time with an offset", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27T12:00:00+01:00"), vendor),
+			ReasonMalformed, "issued"},
+		{"an end before its beginning", resigned(t, replace("2026-11-28", "2026-11-26"), vendor),
+			ReasonMalformed, "not after"},
 		{"centuries", resigned(t, replace("2026-11-28", "9026-11-28"), vendor), ReasonTooLong, "at most 100"},
 		{"no workers", resigned(t, replace("key:", "max-workers: 0\nkey:"), vendor), ReasonMalformed, "max-workers"},
-		{"marked as development", resigned(t, replace("production", "development"), vendor), ReasonForged, "not marked"},
+		{"marked as development", resigned(t, replace("production", "development"), vendor), ReasonForged,
+			"not marked"},
 	} {
 		_, err := vendorKeys(t).Verify(c.text)
 		require.Error(t, err, c.name)

@@ -85,13 +85,15 @@ func split(text string) (payload, signature string, err error) {
 	case !utf8.ValidString(text):
 		return "", "", refuse(ReasonMalformed, "the text is not UTF-8; a licence begins with the line %q", header)
 	case text == "" || strings.HasPrefix(header, text):
-		return "", "", refuse(ReasonTruncated, "the text is empty or only the beginning of a licence; copy the whole file")
+		return "", "", refuse(ReasonTruncated,
+			"the text is empty or only the beginning of a licence; copy the whole file")
 	case !strings.HasPrefix(text, header+"\n"):
 		return "", "", refuse(ReasonMalformed, "the text is no licence: it does not begin with the line %q", header)
 	}
 	at := strings.LastIndex(text, "\n"+signatureName)
 	if at < 0 {
-		return "", "", refuse(ReasonTruncated, "the licence is truncated: its last line, the signature, is missing; copy the whole file")
+		return "", "", refuse(ReasonTruncated,
+			"the licence is truncated: its last line, the signature, is missing; copy the whole file")
 	}
 	payload, signature = text[:at+1], text[at+1+len(signatureName):]
 	if strings.Contains(signature, "\n") {
@@ -113,12 +115,14 @@ func parse(payload string) (*Licence, error) {
 		case !ok || value == "":
 			return nil, refuse(ReasonMalformed, "the line %.40q is not of the form \"name: value\"", line)
 		case len(value) > maxValueBytes:
-			return nil, refuse(ReasonTooLong, "%s has %d bytes; at most %d are possible", name, len(value), maxValueBytes)
+			return nil, refuse(ReasonTooLong,
+				"%s has %d bytes; at most %d are possible", name, len(value), maxValueBytes)
 		}
 		values[name] = value
 	}
 	l := &Licence{
-		ID: values["id"], Customer: values["customer"], Level: license.Level(values["level"]), Cluster: values["cluster"], Key: values["key"],
+		ID: values["id"], Customer: values["customer"], Level: license.Level(values["level"]),
+		Cluster: values["cluster"], Key: values["key"],
 		Development: values["use"] == useDevelopment,
 	}
 	var err error
@@ -134,7 +138,8 @@ func parse(payload string) (*Licence, error) {
 		}
 	}
 	if l.payload() != payload {
-		return nil, refuse(ReasonMalformed, "the lines are not those of a licence in their order: %s", names(l.fields()))
+		return nil, refuse(ReasonMalformed,
+			"the lines are not those of a licence in their order: %s", names(l.fields()))
 	}
 	return l, nil
 }
@@ -158,20 +163,25 @@ func names(fields []field) string {
 // check returns an error if a field of the licence is invalid.
 func (l *Licence) check() error {
 	for _, f := range []field{{"id", l.ID}, {"customer", l.Customer}} {
-		if f.value == "" || len(f.value) > maxValueBytes || !utf8.ValidString(f.value) || strings.TrimSpace(f.value) != f.value || strings.ContainsFunc(f.value, unicode.IsControl) {
+		if f.value == "" || len(f.value) > maxValueBytes || !utf8.ValidString(f.value) ||
+			strings.TrimSpace(f.value) != f.value || strings.ContainsFunc(f.value, unicode.IsControl) {
 			return refuse(ReasonMalformed, "%s must be 1 to %d bytes of text on one line", f.name, maxValueBytes)
 		}
 	}
-	if strings.ContainsAny(l.ID+l.Cluster, " \t") || strings.ContainsFunc(l.Cluster, unicode.IsControl) || len(l.Cluster) > maxValueBytes {
+	if strings.ContainsAny(l.ID+l.Cluster, " \t") || strings.ContainsFunc(l.Cluster, unicode.IsControl) ||
+		len(l.Cluster) > maxValueBytes {
 		return refuse(ReasonMalformed, "id and cluster have no spaces in them and at most %d bytes", maxValueBytes)
 	}
 	switch {
 	case !l.Level.Known():
-		return refuse(ReasonUnknownLevel, "the level %q is not known to this program; there are %s", l.Level, levelNames())
+		return refuse(ReasonUnknownLevel,
+			"the level %q is not known to this program; there are %s", l.Level, levelNames())
 	case !l.Issued.Before(l.Expires):
-		return refuse(ReasonMalformed, "it expires at %s, which is not after it was issued, %s", l.Expires.Format(time.RFC3339), l.Issued.Format(time.RFC3339))
+		return refuse(ReasonMalformed, "it expires at %s, which is not after it was issued, %s",
+			l.Expires.Format(time.RFC3339), l.Issued.Format(time.RFC3339))
 	case l.Expires.Sub(l.Issued) > maxTerm:
-		return refuse(ReasonTooLong, "it is valid for %d years; at most 100 are possible", int(l.Expires.Sub(l.Issued).Hours()/24/365))
+		return refuse(ReasonTooLong,
+			"it is valid for %d years; at most 100 are possible", int(l.Expires.Sub(l.Issued).Hours()/24/365))
 	}
 	return nil
 }

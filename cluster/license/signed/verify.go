@@ -28,7 +28,8 @@ func KeysOf(built string) (Keys, error) {
 	key, err := base64.StdEncoding.DecodeString(built)
 	if err != nil || len(key) != ed25519.PublicKeySize {
 		return Keys{}, model.Errorf(model.CodeInternal, "read the release key",
-			"this program was built with a licence key that is not 32 bytes in base64; build it again with the right one, or without")
+			"this program was built with a licence key that is not 32 bytes in base64; "+
+				"build it again with the right one, or without")
 	}
 	return Keys{release: key}, nil
 }
@@ -65,12 +66,16 @@ func (k Keys) Verify(text string) (*Licence, error) {
 	}
 	if own := Fingerprint(k.public()); l.Key != own {
 		if l.Key == Fingerprint(developmentKey.Public().(ed25519.PublicKey)) {
-			return nil, refuse(ReasonDevelopment, "this is a development licence, and this program was built with a release key: it takes only licences signed with that (%s)", own)
+			return nil, refuse(ReasonDevelopment, "this is a development licence, and this program was built with a "+
+				"release key: it takes only licences signed with that (%s)", own)
 		}
-		return nil, refuse(ReasonForeignKey, "the licence is signed with the key %s, and this program trusts %s: it is for another product or build", l.Key, own)
+		return nil, refuse(ReasonForeignKey,
+			"the licence is signed with the key %s, and this program trusts %s: it is for another product or build",
+			l.Key, own)
 	}
 	if !ed25519.Verify(k.public(), []byte(payload), signature) {
-		return nil, refuse(ReasonForged, "the signature does not match the text: the licence was changed after it was signed")
+		return nil, refuse(ReasonForged,
+			"the signature does not match the text: the licence was changed after it was signed")
 	}
 	if l.Development != k.Development() {
 		return nil, refuse(ReasonForged, "the licence is not marked as what the key that signed it is for")
@@ -82,11 +87,14 @@ func (k Keys) Verify(text string) (*Licence, error) {
 func (l *Licence) Judge(now time.Time, cluster string) error {
 	switch {
 	case l.Cluster != "" && cluster != "" && l.Cluster != cluster:
-		return refuse(ReasonOtherCluster, "the licence %s is for the cluster %s, and this is %s", l.ID, l.Cluster, cluster)
+		return refuse(ReasonOtherCluster,
+			"the licence %s is for the cluster %s, and this is %s", l.ID, l.Cluster, cluster)
 	case !now.Before(l.Expires):
-		return refuse(ReasonExpired, "the licence %s expired at %s; ask for a new one", l.ID, l.Expires.Format(time.RFC3339))
+		return refuse(ReasonExpired,
+			"the licence %s expired at %s; ask for a new one", l.ID, l.Expires.Format(time.RFC3339))
 	case now.Add(ClockSkew).Before(l.Issued):
-		return refuse(ReasonNotYetValid, "the licence %s is valid from %s on, and it is %s now; set the clock right, or wait",
+		return refuse(ReasonNotYetValid,
+			"the licence %s is valid from %s on, and it is %s now; set the clock right, or wait",
 			l.ID, l.Issued.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return nil
@@ -95,8 +103,9 @@ func (l *Licence) Judge(now time.Time, cluster string) error {
 // Facts returns the catalog row of a licence.
 func (l *Licence) Facts() *messages.LicenseRow {
 	return &messages.LicenseRow{
-		Id: l.ID, Customer: l.Customer, Level: string(l.Level), IssuedUnixMs: l.Issued.UnixMilli(), ExpiresUnixMs: l.Expires.UnixMilli(),
-		MaxWorkers: l.MaxWorkers, Key: l.Key, Development: l.Development, Cluster: l.Cluster,
+		Id: l.ID, Customer: l.Customer, Level: string(l.Level), IssuedUnixMs: l.Issued.UnixMilli(),
+		ExpiresUnixMs: l.Expires.UnixMilli(),
+		MaxWorkers:    l.MaxWorkers, Key: l.Key, Development: l.Development, Cluster: l.Cluster,
 	}
 }
 
@@ -131,7 +140,8 @@ func Issue(l Licence, key ed25519.PrivateKey) (string, error) {
 	}
 	text := payload + signatureName + base64.StdEncoding.EncodeToString(ed25519.Sign(key, []byte(payload))) + "\n"
 	if len(text) > MaxTextBytes {
-		return "", refuse(ReasonTooLong, "the text would have %d bytes; a licence has at most %d", len(text), MaxTextBytes)
+		return "", refuse(ReasonTooLong,
+			"the text would have %d bytes; a licence has at most %d", len(text), MaxTextBytes)
 	}
 	return text, nil
 }

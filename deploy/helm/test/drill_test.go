@@ -58,7 +58,8 @@ func (d *drill) awaitAnswer(path, want string) {
 func (d *drill) scrape() {
 	e := d.monitor.Spec.Endpoints[0]
 	client := http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: d.service.roots, ServerName: *e.TLSConfig.ServerName},
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{RootCAs: d.service.roots, ServerName: *e.TLSConfig.ServerName},
 	}}
 	req := must(http.NewRequest("GET", "https://"+d.pods[2].address(e.Port)+e.Path, nil))
 	require.Contains(d.t, answer(client.Do(req)), "401 Unauthorized")

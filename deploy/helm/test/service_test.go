@@ -69,7 +69,8 @@ func (s *service) client() *client {
 }
 
 func (c *client) do(method, path, body string) (*http.Response, error) {
-	req := must(http.NewRequest(method, "https://tiercel.tiercel.svc:8880/api/v1/storage"+path, strings.NewReader(body)))
+	req := must(http.NewRequest(method, "https://tiercel.tiercel.svc:8880/api/v1/storage"+path,
+		strings.NewReader(body)))
 	req.Header.Set("Authorization", "Bearer "+c.token)
 	return c.http.Do(req)
 }

@@ -15,7 +15,8 @@ func Error(code model.Code, op, what string, err error) error {
 		return nil
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return Errorf(err, model.CodeClusterFull, op, "%s: the disk is full; free space in the data directory or add a worker", what)
+		return Errorf(err, model.CodeClusterFull, op,
+			"%s: the disk is full; free space in the data directory or add a worker", what)
 	}
 	return Errorf(err, code, op, "%s", what)
 }

@@ -61,7 +61,8 @@ type Keeper struct {
 func New(cfg Config, view *workers.View, host Host) *Keeper {
 	return &Keeper{
 		View: view, cfg: cfg, host: host, fresh: make(map[uint64]bool), silent: make(map[string]bool),
-		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step), finished: make(map[uint64]ended),
+		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step),
+		finished: make(map[uint64]ended),
 	}
 }
 

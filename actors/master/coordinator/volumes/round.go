@@ -22,7 +22,8 @@ type round struct {
 	most     bool                                         // most workers have answered
 	expected map[string]bool                              // workers whose answer is waited for
 	reports  map[string]map[uint64]*messages.VolumeReport // by worker and volume
-	heard    map[string]bool                              // workers that were not asked: they have no open volume, and have reported their disk lately
+	// workers that were not asked: they have no open volume, and have reported their disk lately
+	heard map[string]bool
 }
 
 // ended is a step that has ended.
@@ -53,8 +54,10 @@ func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
 		return
 	}
 	if pause := k.Suspects.Suspect(node, by, reason, ctx.Now()); pause > 0 {
-		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. If this recurs, check that the reporting worker can reach it",
-			"worker", node, "address", k.Rows[i].Address, "said_by", cmp.Or(by, string(ctx.Runtime().Node())), "reason", reason, "pause", pause)
+		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. "+
+			"If this recurs, check that the reporting worker can reach it",
+			"worker", node, "address", k.Rows[i].Address, "said_by", cmp.Or(by, string(ctx.Runtime().Node())),
+			"reason", reason, "pause", pause)
 	}
 }
 
@@ -81,7 +84,8 @@ func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
 // askWorkers requests reports from the workers that hold an open volume or have not reported their disk lately. A new
 // master therefore asks all workers.
 func (k *Keeper) askWorkers(ctx *runtime.Context) {
-	k.round.expected, k.round.reports, k.round.heard = make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
+	k.round.expected, k.round.reports, k.round.heard =
+		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
 	ask := &messages.ReportVolumes{Header: k.header()}
 	ask.Header.Request = k.round.number
 	for _, row := range k.round.rows {
@@ -168,7 +172,9 @@ func (k *Keeper) finishRound(ctx *runtime.Context) {
 	k.round = nil
 	usable, actions, short := rules.Plan(rules.Input{
 		Rows: r.rows, Workers: k.workers(r), Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
-		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(), Coming: k.coming(ctx, r), Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(), Weights: placement.WeightsOf(k.Cluster.GetSettings()),
+		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(), Coming: k.coming(ctx, r),
+		Single:  license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
+		Weights: placement.WeightsOf(k.Cluster.GetSettings()),
 	})
 	k.last = r
 	usable = slices.DeleteFunc(usable, func(u rules.Usable) bool { return k.steps[u.Volume] != nil })

@@ -27,8 +27,10 @@ func TestKeeper_CountsAVolumeThatIsBeingCreatedUntilARoundCanSeeIt(t *testing.T)
 		{"the log has not answered", creation{}, nil, true},
 		{"the log has not answered for long", creation{since: time.Unix(1, 0)}, nil, false},
 		{"created after this round read the rows", creation{volume: 7, round: number}, nil, true},
-		{"created while this round read the rows", creation{volume: 7, round: number}, []*messages.VolumeRow{{Id: 7}}, false},
-		{"created in an earlier round, and still open", creation{volume: 7, round: number - 1}, []*messages.VolumeRow{{Id: 7}}, false},
+		{"created while this round read the rows", creation{volume: 7, round: number},
+			[]*messages.VolumeRow{{Id: 7}}, false},
+		{"created in an earlier round, and still open", creation{volume: 7, round: number - 1},
+			[]*messages.VolumeRow{{Id: 7}}, false},
 		{"created in an earlier round, and sealed since", creation{volume: 7, round: number - 1}, nil, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

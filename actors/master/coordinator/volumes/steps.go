@@ -102,7 +102,8 @@ func (k *Keeper) openPrimary(ctx *runtime.Context, s *step) {
 func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
 	a := &s.action
 	m := &messages.OpenVolume{
-		Header: k.header(), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation, Start: a.Start, Members: a.Members,
+		Header: k.header(), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation, Start: a.Start,
+		Members: a.Members,
 	}
 	m.ReplicaGen = k.replicaGen(a.Volume, node)
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), m)
@@ -130,7 +131,8 @@ func (k *Keeper) onVolumeOpened(ctx *runtime.Context, m *messages.OpenVolumeRepl
 		return
 	}
 	if m.Error != nil {
-		ctx.Log().Error("a volume could not be opened", "volume", m.Volume, "worker", m.Node, "code", m.Error.Code, "error", m.Error.Message)
+		ctx.Log().Error("a volume could not be opened", "volume", m.Volume, "worker", m.Node, "code", m.Error.Code,
+			"error", m.Error.Message)
 		k.suspect(ctx, m.Node, "", "it could not open a volume")
 		k.opened(ctx, m.Volume) // the next round sees which members have opened it
 		return

@@ -27,7 +27,8 @@ func requestsAndReplies(t *testing.T, c Cluster) {
 		switch m := msg.(type) {
 		case *actor.Started:
 			for i := range questions {
-				ctx.Request(ctx.Runtime().Peer(c.B().Node(), "echo"), &messages.Stat{Header: &messages.Header{Request: uint64(i)}})
+				ctx.Request(ctx.Runtime().Peer(c.B().Node(), "echo"),
+					&messages.Stat{Header: &messages.Header{Request: uint64(i)}})
 			}
 		case *messages.StatReply:
 			got.add(strconv.FormatUint(m.Header.Request, 10))
@@ -232,13 +233,16 @@ func bulkLane(t *testing.T, c Cluster) {
 		begin := func(round int) {
 			to := ctx.Runtime().Peer(c.B().Node(), "echo")
 			for i := range parts {
-				ctx.RequestBulk(to, &messages.Put{Header: &messages.Header{Request: uint64(round*parts + i)}, Body: make([]byte, size+i)})
+				ctx.RequestBulk(to, &messages.Put{
+					Header: &messages.Header{Request: uint64(round*parts + i)}, Body: make([]byte, size+i),
+				})
 			}
 			ctx.After(20*time.Second, round+1)
 		}
 		switch m := msg.(type) {
 		case *actor.Started:
-			ctx.RequestBulk(ctx.Runtime().Peer(c.B().Node(), "echo"), &messages.Put{Body: make([]byte, runtime.MaxBulkBytes)})
+			ctx.RequestBulk(ctx.Runtime().Peer(c.B().Node(), "echo"),
+				&messages.Put{Body: make([]byte, runtime.MaxBulkBytes)})
 			begin(0)
 		case int:
 			if m < len(rounds) && done() < 0 {

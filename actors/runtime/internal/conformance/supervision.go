@@ -51,7 +51,10 @@ func children(t *testing.T, c Cluster) {
 	}))
 	tell(c.A(), "parent", "boom")
 	c.Until(func() bool { return got.count("child started") == 2 })
-	assert.Equal(t, []string{"parent started", "child started", "child stopped", "terminated parent/volume/1", "parent started", "child started"}, got.all())
+	assert.Equal(t, []string{
+		"parent started", "child started", "child stopped", "terminated parent/volume/1", "parent started",
+		"child started",
+	}, got.all())
 	tell(c.A(), "parent", "stop")
 	c.Until(func() bool { return got.count("terminated parent/volume/1") == 2 })
 	tell(c.A(), "parent", "again")

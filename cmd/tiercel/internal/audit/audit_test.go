@@ -19,7 +19,10 @@ import (
 )
 
 func action(n int) httpapi.Action {
-	return httpapi.Action{At: time.Unix(int64(n), 0).UTC(), Name: "ops", Role: "admin", Method: "POST", Route: "/r", Subject: fmt.Sprintf("/r/%d", n), Outcome: httpapi.Done, Status: 200}
+	return httpapi.Action{
+		At: time.Unix(int64(n), 0).UTC(), Name: "ops", Role: "admin", Method: "POST", Route: "/r",
+		Subject: fmt.Sprintf("/r/%d", n), Outcome: httpapi.Done, Status: 200,
+	}
 }
 
 // lines reads the actions of a file.

@@ -49,9 +49,14 @@ type Log struct {
 func Open(dataDir, node string, log *slog.Logger) *Log {
 	dir := filepath.Join(dataDir, dirName)
 	l := &Log{
-		series:  series{dir: dir, name: fileName, keep: Keep, what: "management actions", log: log, maxFileBytes: MaxFileBytes},
-		refused: series{dir: dir, name: refusedName, keep: KeepRefused, what: "refused requests", log: log, maxFileBytes: MaxFileBytes},
-		node:    node, wake: make(chan struct{}, 1),
+		series: series{
+			dir: dir, name: fileName, keep: Keep, what: "management actions", log: log, maxFileBytes: MaxFileBytes,
+		},
+		refused: series{
+			dir: dir, name: refusedName, keep: KeepRefused, what: "refused requests", log: log,
+			maxFileBytes: MaxFileBytes,
+		},
+		node: node, wake: make(chan struct{}, 1),
 	}
 	l.begin() // refused.log is opened with its first line; without tokens there is none
 	return l

@@ -123,7 +123,8 @@ func (r *Reader) addDir(dir string) error {
 	}
 	if !found {
 		return model.Errorf(model.CodeNotFound, "read the audit log",
-			"there is none in %s: name the data directory of a node (--data-dir), a copy of its audit directory, or a file", dir)
+			"there is none in %s: name the data directory of a node (--data-dir), a copy of its audit directory, "+
+				"or a file", dir)
 	}
 	return nil
 }

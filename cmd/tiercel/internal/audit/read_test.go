@@ -76,9 +76,17 @@ func TestReader_ShowsAllFilesOfALogInTheOrderOfTime(t *testing.T) {
 func TestReader_ChoosesByTimeOutcomeAndWhatWasAsked(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir, io.Discard)
-	drain := httpapi.Action{At: at(0), Name: "ops", Method: "POST", Route: basePath + "/cluster/workers/{id}/drain", Subject: basePath + "/cluster/workers/n-2/drain?dry_run=true", Outcome: httpapi.Done}
-	quota := httpapi.Action{At: at(10), Name: "ops", Method: "POST", Route: basePath + "/quotas", Subject: basePath + "/quotas", Outcome: "conflict"}
-	reload := httpapi.Action{At: at(20), Name: "node", Route: "reload tokens", Subject: "/etc/tokens.yaml", Outcome: httpapi.Done}
+	drain := httpapi.Action{
+		At: at(0), Name: "ops", Method: "POST", Route: basePath + "/cluster/workers/{id}/drain",
+		Subject: basePath + "/cluster/workers/n-2/drain?dry_run=true", Outcome: httpapi.Done,
+	}
+	quota := httpapi.Action{
+		At: at(10), Name: "ops", Method: "POST", Route: basePath + "/quotas", Subject: basePath + "/quotas",
+		Outcome: "conflict",
+	}
+	reload := httpapi.Action{
+		At: at(20), Name: "node", Route: "reload tokens", Subject: "/etc/tokens.yaml", Outcome: httpapi.Done,
+	}
 	for _, a := range []httpapi.Action{drain, quota, reload} {
 		l.Write(a)
 	}
@@ -121,7 +129,8 @@ func TestReader_CountsWhatCannotBeReadAndGoesOn(t *testing.T) {
 		require.NoError(t, f.Close())
 	}
 	l.Write(action(1))
-	garble("no JSON\n{\"at\":\"2026-01-01T00:00:00Z\",\"status\":\"not a number\"}\n{}\n\n[1]\n" + strings.Repeat("x", 3*maxLineBytes) + "\n")
+	garble("no JSON\n{\"at\":\"2026-01-01T00:00:00Z\",\"status\":\"not a number\"}\n{}\n\n[1]\n" +
+		strings.Repeat("x", 3*maxLineBytes) + "\n")
 	l.Write(action(2))
 	garble(`{"at":"2026-01-01T00:0`)
 	got, report := read(t, Filter{}, 0, []string{dir})
@@ -200,7 +209,8 @@ func TestReader_KeepsNothing(t *testing.T) {
 	require.NoError(t, err)
 	const wrote = 3000
 	for n := range wrote {
-		_, err := fmt.Fprintf(f, "{\"at\":%q,\"route\":\"/r\",\"outcome\":\"done\",\"detail\":%q}\n", time.Unix(int64(n), 0).UTC().Format(time.RFC3339), strings.Repeat("d", 10_000))
+		_, err := fmt.Fprintf(f, "{\"at\":%q,\"route\":\"/r\",\"outcome\":\"done\",\"detail\":%q}\n",
+			time.Unix(int64(n), 0).UTC().Format(time.RFC3339), strings.Repeat("d", 10_000))
 		require.NoError(t, err)
 	}
 	require.NoError(t, f.Close())

@@ -94,7 +94,8 @@ func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []httpapi.Act
 		w.repeated, w.since = 0, next
 	}
 	slices.SortFunc(out, func(a, b httpapi.Action) int {
-		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Remote, b.Remote), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Route, b.Route), cmp.Compare(a.Outcome, b.Outcome))
+		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Remote, b.Remote), cmp.Compare(a.Name, b.Name),
+			cmp.Compare(a.Route, b.Route), cmp.Compare(a.Outcome, b.Outcome))
 	})
 	return out
 }

@@ -24,12 +24,18 @@ func at(seconds float64) time.Time {
 
 // stranger is a refusal of somebody without a known token.
 func stranger(seconds float64, remote string) httpapi.Action {
-	return httpapi.Action{At: at(seconds), Remote: remote, Method: "GET", Route: "/files", Outcome: "unauthenticated", Status: 401, Detail: "not known"}
+	return httpapi.Action{
+		At: at(seconds), Remote: remote, Method: "GET", Route: "/files", Outcome: "unauthenticated", Status: 401,
+		Detail: "not known",
+	}
 }
 
 // denied is a refusal of a token for its role.
 func denied(seconds float64, name, method, route string) httpapi.Action {
-	return httpapi.Action{At: at(seconds), Remote: "10.0.0.1:5", Name: name, Method: method, Route: route, Outcome: string(model.CodePermissionDenied), Status: 403}
+	return httpapi.Action{
+		At: at(seconds), Remote: "10.0.0.1:5", Name: name, Method: method, Route: route,
+		Outcome: string(model.CodePermissionDenied), Status: 403,
+	}
 }
 
 func summed(a httpapi.Action, from, to float64, n int64) httpapi.Action {
@@ -70,7 +76,8 @@ func TestRefusals_TheFirstHasALineTheOthersOfItsMinuteANumber(t *testing.T) {
 	assert.Equal(t, want, refusedLines(t, dir), "none came, no line")
 	l.Refuse(stranger(301, "10.0.0.1:9"))
 	l.Tell(at(301))
-	assert.Equal(t, append(want, stranger(301, "10.0.0.1:9")), refusedLines(t, dir), "and the next one is told at once again")
+	assert.Equal(t, append(want, stranger(301, "10.0.0.1:9")), refusedLines(t, dir),
+		"and the next one is told at once again")
 }
 
 func TestRefusals_WhatMakesTwoOfThemAlike(t *testing.T) {
@@ -87,16 +94,19 @@ func TestRefusals_WhatMakesTwoOfThemAlike(t *testing.T) {
 	}{
 		{"another port", stranger(0, "10.0.0.1:1"), stranger(0, "10.0.0.1:2"), true},
 		{"another address", stranger(0, "10.0.0.1:1"), stranger(0, "10.0.0.2:1"), false},
-		{"another address of one IPv6 network", stranger(0, "[2001:db8::1]:1"), stranger(0, "[2001:db8::ffff:2]:1"), true},
+		{"another address of one IPv6 network", stranger(0, "[2001:db8::1]:1"),
+			stranger(0, "[2001:db8::ffff:2]:1"), true},
 		{"another IPv6 network", stranger(0, "[2001:db8::1]:1"), stranger(0, "[2001:db8:0:1::1]:1"), false},
 		{"IPv4 in IPv6", stranger(0, "10.0.0.1:1"), stranger(0, "[::ffff:10.0.0.1]:1"), true},
-		{"another route, of nobody known", nobody("10.0.0.1:1", "/a", "unauthenticated"), nobody("10.0.0.1:1", "/b", "unauthenticated"), true},
+		{"another route, of nobody known", nobody("10.0.0.1:1", "/a", "unauthenticated"),
+			nobody("10.0.0.1:1", "/b", "unauthenticated"), true},
 		{"another reason, of nobody known", because("a token is needed"), because("it was revoked"), false},
 		{"another code", nobody("10.0.0.1:1", "/a", "unauthenticated"), nobody("10.0.0.1:1", "/a", "not_found"), false},
 		{"another token", denied(0, "ci", "PUT", "/a"), denied(0, "cd", "PUT", "/a"), false},
 		{"another route, of a token", denied(0, "ci", "PUT", "/a"), denied(0, "ci", "PUT", "/b"), false},
 		{"another method, of a token", denied(0, "ci", "PUT", "/a"), denied(0, "ci", "GET", "/a"), false},
-		{"another tenant that a token asked for", httpapi.Action{Name: "ci", Outcome: "not_found", Detail: "a"}, httpapi.Action{Name: "ci", Outcome: "not_found", Detail: "b"}, true},
+		{"another tenant that a token asked for", httpapi.Action{Name: "ci", Outcome: "not_found", Detail: "a"},
+			httpapi.Action{Name: "ci", Outcome: "not_found", Detail: "b"}, true},
 		{"the same of a token", denied(0, "ci", "PUT", "/a"), denied(9, "ci", "PUT", "/a"), true},
 	} {
 		var r refusals
@@ -168,8 +178,10 @@ func TestRefusals_OfAManagementActionTheFirstIsAmongTheActionsBeforeItIsAnswered
 	l.Write(denied(1, "ci", "POST", "/cluster/scrub"))
 	l.Write(denied(2, "ci", "DELETE", "/cluster/workers/{id}"))
 	l.Tell(at(60))
-	assert.Equal(t, []httpapi.Action{first, denied(2, "ci", "DELETE", "/cluster/workers/{id}")}, lines(t, filepath.Join(dir, "audit", "audit.log")))
-	assert.Equal(t, []httpapi.Action{summed(denied(0, "ci", "POST", "/cluster/scrub"), 1, 1, 1)}, refusedLines(t, dir), "of the others, nothing of the first one's own")
+	assert.Equal(t, []httpapi.Action{first, denied(2, "ci", "DELETE", "/cluster/workers/{id}")},
+		lines(t, filepath.Join(dir, "audit", "audit.log")))
+	assert.Equal(t, []httpapi.Action{summed(denied(0, "ci", "POST", "/cluster/scrub"), 1, 1, 1)}, refusedLines(t, dir),
+		"of the others, nothing of the first one's own")
 	failed := action(3) // was allowed, and refused for another reason
 	failed.Outcome, failed.Status = "conflict", 409
 	l.Write(failed)
@@ -183,7 +195,9 @@ func TestRefusals_WhatIsStillCountedIsWrittenAtTheEnd(t *testing.T) {
 	l.Refuse(stranger(0, "10.0.0.1:1"))
 	l.Refuse(stranger(1, "10.0.0.1:1"))
 	require.NoError(t, l.Close())
-	assert.Equal(t, []httpapi.Action{stranger(0, "10.0.0.1:1"), summed(stranger(0, "10.0.0.1:1"), 1, 1, 1)}, refusedLines(t, dir))
+	assert.Equal(t, []httpapi.Action{
+		stranger(0, "10.0.0.1:1"), summed(stranger(0, "10.0.0.1:1"), 1, 1, 1),
+	}, refusedLines(t, dir))
 }
 
 func TestRefusals_WhatCannotBeWrittenIsInTheNodesLogAndWarnedOf(t *testing.T) {

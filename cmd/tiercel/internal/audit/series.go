@@ -34,7 +34,8 @@ type series struct {
 func (s *series) begin() {
 	if err := s.open(); err != nil {
 		s.fail(err)
-		s.log.Error("the audit log cannot be opened; its lines will be in this log instead", "what", s.what, "error", err)
+		s.log.Error("the audit log cannot be opened; its lines will be in this log instead",
+			"what", s.what, "error", err)
 	}
 }
 
@@ -76,7 +77,8 @@ func (s *series) endTornLine() error {
 func (s *series) write(a httpapi.Action) {
 	text, err := json.Marshal(a)
 	if err != nil {
-		s.log.Error("audit line cannot be encoded", "error", err, "route", a.Route, "token", a.Name, "outcome", a.Outcome)
+		s.log.Error("audit line cannot be encoded", "error", err, "route", a.Route, "token", a.Name,
+			"outcome", a.Outcome)
 		return
 	}
 	s.mu.Lock()

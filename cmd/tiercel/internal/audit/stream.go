@@ -42,7 +42,8 @@ func (s *stream) add(path string) error {
 		return model.Errorf(model.CodeNotFound, op, "there is no file %s: %w", path, err)
 	}
 	if errors.Is(err, os.ErrPermission) {
-		return model.Errorf(model.CodePermissionDenied, op, "%s is readable only by the node's user; run this command as that user: %w", path, err)
+		return model.Errorf(model.CodePermissionDenied, op,
+			"%s is readable only by the node's user; run this command as that user: %w", path, err)
 	}
 	if err != nil {
 		return model.Errorf(model.CodeUnavailable, op, "%s cannot be opened: %w", path, err)
@@ -95,7 +96,8 @@ func (s *stream) next() error {
 			text = nil
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
-			return model.Errorf(model.CodeUnavailable, "read the audit log", "%s cannot be read on: %w", s.files[s.at].file.Name(), err)
+			return model.Errorf(model.CodeUnavailable, "read the audit log", "%s cannot be read on: %w",
+				s.files[s.at].file.Name(), err)
 		}
 		ends := errors.Is(err, io.EOF)
 		s.more = false

@@ -58,8 +58,8 @@ func unmarked(t *testing.T, dir, name string) certs.Files {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(7), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		DNSNames: []string{"localhost"}, KeyUsage: x509.KeyUsageDigitalSignature,
+		SerialNumber: big.NewInt(7), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour),
+		NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, &key.PublicKey, ca.PrivateKey)
@@ -67,7 +67,8 @@ func unmarked(t *testing.T, dir, name string) certs.Files {
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
-	require.NoError(t, os.WriteFile(files.Key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600))
+	require.NoError(t,
+		os.WriteFile(files.Key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600))
 	return files
 }
 
@@ -107,7 +108,8 @@ func named(config *tls.Config) *tls.Config { config.ServerName = "localhost"; re
 
 func TestNodes_BothEndsWantACertificateOfANodeOfTheirAuthority(t *testing.T) {
 	ours, theirs := authority(t, "n-1", "n-2"), authority(t, "n-1")
-	first, second, foreign := open(t, filesOf(ours, "n-1")).Nodes(), open(t, filesOf(ours, "n-2")).Nodes(), open(t, filesOf(theirs, "n-1")).Nodes()
+	first, second, foreign := open(t, filesOf(ours, "n-1")).Nodes(), open(t, filesOf(ours, "n-2")).Nodes(),
+		open(t, filesOf(theirs, "n-1")).Nodes()
 	client := unmarked(t, ours, "client")
 	pair, err := tls.LoadX509KeyPair(client.Cert, client.Key)
 	require.NoError(t, err)
@@ -129,7 +131,9 @@ func TestNodes_BothEndsWantACertificateOfANodeOfTheirAuthority(t *testing.T) {
 		{"of another authority", first, trusting, "unknown authority", "unknown certificate authority"},
 		{"a server of another authority", foreign, first, "bad certificate", "unknown authority"},
 		{"of ours, but no node", first, asClient, "not the certificate of a node", "bad certificate"},
-		{"a server of ours that is no node", func() *tls.Config { c := asClient(); c.ClientAuth = tls.NoClientCert; return c }, first, "bad certificate", "not the certificate of a node"},
+		{"a server of ours that is no node",
+			func() *tls.Config { c := asClient(); c.ClientAuth = tls.NoClientCert; return c }, first, "bad certificate",
+			"not the certificate of a node"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			atServer, atClient := shake(t, c.server(), named(c.client()))
@@ -166,7 +170,9 @@ func TestHTTP_SpeaksCurrentTLSOnly(t *testing.T) {
 		{"1.3", &tls.Config{MinVersion: tls.VersionTLS13}, true},
 		{"1.2", &tls.Config{MaxVersion: tls.VersionTLS12}, true},
 		{"1.1", &tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, false},
-		{"1.2 without authenticated encryption", &tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}}, false},
+		{"1.2 without authenticated encryption", &tls.Config{
+			MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA},
+		}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.client.RootCAs, c.client.ServerName = roots, "localhost"
@@ -197,7 +203,9 @@ func TestHTTP_ClientsShowACertificateWhereThatIsAskedFor(t *testing.T) {
 		shows []tls.Certificate
 		ok    bool
 	}{"none": {nil, false}, "ours": {[]tls.Certificate{ours}, true}, "theirs": {[]tls.Certificate{theirs}, false}} {
-		atServer, _ := shake(t, server, &tls.Config{RootCAs: roots, ServerName: "localhost", Certificates: c.shows, MinVersion: tls.VersionTLS12})
+		atServer, _ := shake(t, server, &tls.Config{
+			RootCAs: roots, ServerName: "localhost", Certificates: c.shows, MinVersion: tls.VersionTLS12,
+		})
 		assert.Equal(t, c.ok, atServer == nil, "%s: %v", name, atServer)
 	}
 	_, err = certs.Issue(certs.Request{Dir: dir, Name: "x", Names: names, Days: 30, Client: true}, time.Now())
@@ -249,11 +257,15 @@ func TestOpen_RefusesWhatOtherNodesWouldRefuse(t *testing.T) {
 		at    time.Time
 		says  []string
 	}{
-		{"nothing there", certs.Files{Cert: "gone.crt", Key: "gone.key", CA: "gone.ca"}, time.Now(), []string{"tls-cert gone.crt", "tls-ca gone.ca"}},
-		{"another authority", certs.Files{Cert: files.Cert, Key: files.Key, CA: filesOf(other, "n-1").CA}, time.Now(), []string{"other nodes would refuse it"}},
+		{"nothing there", certs.Files{Cert: "gone.crt", Key: "gone.key", CA: "gone.ca"}, time.Now(),
+			[]string{"tls-cert gone.crt", "tls-ca gone.ca"}},
+		{"another authority", certs.Files{Cert: files.Cert, Key: files.Key, CA: filesOf(other, "n-1").CA}, time.Now(),
+			[]string{"other nodes would refuse it"}},
 		{"no node's", unmarked(t, dir, "client"), time.Now(), []string{"not the certificate of a node"}},
-		{"another key", certs.Files{Cert: files.Cert, Key: filesOf(other, "n-1").Key, CA: files.CA}, time.Now(), []string{"private key does not match"}},
-		{"a key as authority", certs.Files{Cert: files.Cert, Key: files.Key, CA: files.Key}, time.Now(), []string{"holds no certificate"}},
+		{"another key", certs.Files{Cert: files.Cert, Key: filesOf(other, "n-1").Key, CA: files.CA}, time.Now(),
+			[]string{"private key does not match"}},
+		{"a key as authority", certs.Files{Cert: files.Cert, Key: files.Key, CA: files.Key}, time.Now(),
+			[]string{"holds no certificate"}},
 		{"expired", files, time.Now().AddDate(0, 0, 31), []string{"make another one"}},
 		{"not yet valid", files, time.Now().Add(-2 * time.Hour), []string{"set the clock"}},
 	} {
@@ -277,7 +289,9 @@ func TestIssue_GivesTheNamesTheMarkAndNoMoreThanTheAuthorityHas(t *testing.T) {
 	dir := t.TempDir()
 	_, err := certs.InitCA(dir, time.Now().AddDate(0, 0, 10-certs.CADays))
 	require.NoError(t, err)
-	pair, err := certs.Issue(certs.Request{Dir: dir, Name: "n-1", Names: []string{"a.example", "*.b.example", "10.0.0.1", "::1"}, Days: 365}, time.Now())
+	pair, err := certs.Issue(certs.Request{
+		Dir: dir, Name: "n-1", Names: []string{"a.example", "*.b.example", "10.0.0.1", "::1"}, Days: 365,
+	}, time.Now())
 	require.NoError(t, err)
 	loaded, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	require.NoError(t, err)
@@ -294,7 +308,8 @@ func TestIssue_GivesTheNamesTheMarkAndNoMoreThanTheAuthorityHas(t *testing.T) {
 
 	for _, r := range []certs.Request{
 		{Name: "", Names: names, Days: 1}, {Name: "../x", Names: names, Days: 1}, {Name: "ca", Names: names, Days: 1},
-		{Name: "a", Days: 1}, {Name: "a", Names: []string{"0.0.0.0"}, Days: 1}, {Name: "a", Names: []string{"host:80"}, Days: 1}, {Name: "a", Names: names},
+		{Name: "a", Days: 1}, {Name: "a", Names: []string{"0.0.0.0"}, Days: 1},
+		{Name: "a", Names: []string{"host:80"}, Days: 1}, {Name: "a", Names: names},
 	} {
 		r.Dir = dir
 		_, err := certs.Issue(r, time.Now())

@@ -24,7 +24,8 @@ func writePair(pair Pair, cert, key []byte, replace bool) error {
 	if !replace {
 		for _, name := range []string{pair.Cert, pair.Key} {
 			if _, err := os.Lstat(name); err == nil {
-				return model.Errorf(model.CodeConflict, op, "%s is there already and is not overwritten; choose another name or directory, or renew a node's with --replace", name)
+				return model.Errorf(model.CodeConflict, op, "%s is there already and is not overwritten; "+
+					"choose another name or directory, or renew a node's with --replace", name)
 			}
 		}
 	}
@@ -73,14 +74,16 @@ func loadCA(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	pair := PairOf(dir, caName)
 	certText, err := readFile(pair.Cert)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, model.Errorf(model.CodeNotFound, op, "there is no authority in %s; make one with 'tiercel certs init-ca --dir %s'", dir, dir)
+		return nil, nil, model.Errorf(model.CodeNotFound, op,
+			"there is no authority in %s; make one with 'tiercel certs init-ca --dir %s'", dir, dir)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	keyText, err := readFile(pair.Key)
 	if err != nil {
-		return nil, nil, model.Errorf(model.CodeUnavailable, op, "%s cannot be read; certificates are made where the authority's key is: %w", pair.Key, err)
+		return nil, nil, model.Errorf(model.CodeUnavailable, op,
+			"%s cannot be read; certificates are made where the authority's key is: %w", pair.Key, err)
 	}
 	block, _ := pem.Decode(certText)
 	if block == nil {
@@ -107,7 +110,8 @@ func readFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxFileBytes {
-		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate", "%s is not a regular file of at most %d bytes", name, maxFileBytes)
+		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate",
+			"%s is not a regular file of at most %d bytes", name, maxFileBytes)
 	}
 	return os.ReadFile(name)
 }

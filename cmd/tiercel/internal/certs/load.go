@@ -126,7 +126,8 @@ func load(files Files, now time.Time) (*loaded, []error) {
 func ReadPair(pair Pair) (*tls.Certificate, error) {
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate", "%s and %s cannot be used: %w", pair.Cert, pair.Key, err)
+		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate", "%s and %s cannot be used: %w",
+			pair.Cert, pair.Key, err)
 	}
 	return &cert, nil
 }
@@ -139,7 +140,8 @@ func Authorities(path string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate", "%s holds no certificate in PEM form", path)
+		return nil, model.Errorf(model.CodeInvalidArgument, "read a certificate",
+			"%s holds no certificate in PEM form", path)
 	}
 	return pool, nil
 }
@@ -148,8 +150,10 @@ func Authorities(path string) (*x509.CertPool, error) {
 func (l *loaded) check(files Files, now time.Time) (problems []error) {
 	leaf := l.cert.Leaf
 	if now.After(leaf.NotAfter) || now.Before(leaf.NotBefore) {
-		return []error{fmt.Errorf("tls-cert %s: it is valid from %s to %s, and now it is %s; make another one with 'tiercel certs node', or set the clock",
-			files.Cert, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))}
+		return []error{fmt.Errorf("tls-cert %s: it is valid from %s to %s, and now it is %s; "+
+			"make another one with 'tiercel certs node', or set the clock",
+			files.Cert, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339),
+			now.UTC().Format(time.RFC3339))}
 	}
 	if l.roots == nil {
 		return nil
@@ -161,9 +165,13 @@ func (l *loaded) check(files Files, now time.Time) (problems []error) {
 		}
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		chains, err := leaf.Verify(x509.VerifyOptions{Roots: l.roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
+		chains, err := leaf.Verify(x509.VerifyOptions{
+			Roots: l.roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
+		})
 		if err != nil {
-			problems = append(problems, fmt.Errorf("tls-cert %s: other nodes would refuse it as a certificate of tls-ca %s: %w", files.Cert, files.CA, err))
+			problems = append(problems,
+				fmt.Errorf("tls-cert %s: other nodes would refuse it as a certificate of tls-ca %s: %w", files.Cert,
+					files.CA, err))
 			break
 		}
 		l.authorityEnd = authorityEnd(chains)
@@ -206,7 +214,9 @@ func checkMark(leaf *x509.Certificate) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q is not the certificate of a node: it lacks the alternative name URI:%s that 'tiercel certs node' gives", leaf.Subject.CommonName, NodeURI)
+	return fmt.Errorf(
+		"%q is not the certificate of a node: it lacks the alternative name URI:%s that 'tiercel certs node' gives",
+		leaf.Subject.CommonName, NodeURI)
 }
 
 // verifyNode implements tls.Config.VerifyConnection, after the chain was verified.
@@ -255,8 +265,8 @@ func (l *Live) Nodes() func() *tls.Config {
 	return func() *tls.Config {
 		now := l.current.Load()
 		return &tls.Config{
-			MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{now.cert}, RootCAs: now.roots, ClientCAs: now.roots,
-			ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: verifyNode,
+			MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{now.cert}, RootCAs: now.roots,
+			ClientCAs: now.roots, ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: verifyNode,
 		}
 	}
 }

@@ -52,8 +52,10 @@ func InitCA(dir string, now time.Time) (Pair, error) {
 		return Pair{}, err
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "Tiercel cluster authority"}, NotBefore: now.Add(-skew), NotAfter: now.AddDate(0, 0, CADays),
-		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		Subject: pkix.Name{CommonName: "Tiercel cluster authority"}, NotBefore: now.Add(-skew),
+		NotAfter: now.AddDate(0, 0, CADays),
+		IsCA:     true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	pair := PairOf(dir, caName)
 	return pair, sign(template, template, key, key, pair, false)
@@ -84,7 +86,8 @@ func Issue(r Request, now time.Time) (Pair, error) {
 	}
 	if !now.Before(ca.NotAfter) {
 		return Pair{}, model.Errorf(model.CodeConflict, "make a certificate",
-			"the authority in %s has expired at %s; make a new one in another directory with 'tiercel certs init-ca'", r.Dir, ca.NotAfter.UTC().Format(time.RFC3339))
+			"the authority in %s has expired at %s; make a new one in another directory with 'tiercel certs init-ca'",
+			r.Dir, ca.NotAfter.UTC().Format(time.RFC3339))
 	}
 	if template.NotAfter.After(ca.NotAfter) {
 		template.NotAfter = ca.NotAfter // it cannot outlive its authority
@@ -102,17 +105,22 @@ func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 	const op = "make a certificate"
 	switch {
 	case !fileName.MatchString(r.Name) || r.Name == caName:
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "the name %q must be 1 to 63 letters, digits, dots, hyphens and underscores, and not %q", r.Name, caName)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"the name %q must be 1 to 63 letters, digits, dots, hyphens and underscores, and not %q", r.Name, caName)
 	case r.Days < 1 || r.Days > MaxNodeDays:
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "it would be valid for %d days; 1 to %d are allowed", r.Days, MaxNodeDays)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"it would be valid for %d days; 1 to %d are allowed", r.Days, MaxNodeDays)
 	case r.Client && len(r.Names) > 0:
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "a client accepts no connections; leave host names out")
 	case !r.Client && (len(r.Names) == 0 || len(r.Names) > maxNames):
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "%d host names and addresses are given; 1 to %d are wanted: those by which clients and other nodes reach this one", len(r.Names), maxNames)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"%d host names and addresses are given; 1 to %d are wanted: those by which clients and other nodes reach "+
+				"this one", len(r.Names), maxNames)
 	}
 	t := &x509.Certificate{
 		Subject: pkix.Name{CommonName: r.Name}, NotBefore: now.Add(-skew), NotAfter: now.AddDate(0, 0, r.Days),
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	if r.Client {
 		return t, nil
@@ -125,20 +133,23 @@ func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 	for _, name := range r.Names {
 		switch ip := net.ParseIP(name); {
 		case ip != nil && ip.IsUnspecified():
-			return nil, model.Errorf(model.CodeInvalidArgument, op, "%q is every address; name the ones by which this node is reached", name)
+			return nil, model.Errorf(model.CodeInvalidArgument, op,
+				"%q is every address; name the ones by which this node is reached", name)
 		case ip != nil:
 			t.IPAddresses = append(t.IPAddresses, ip)
 		case hostName.MatchString(name):
 			t.DNSNames = append(t.DNSNames, name)
 		default:
-			return nil, model.Errorf(model.CodeInvalidArgument, op, "%q is neither an address nor a host name without a port", name)
+			return nil, model.Errorf(model.CodeInvalidArgument, op,
+				"%q is neither an address nor a host name without a port", name)
 		}
 	}
 	return t, nil
 }
 
 // hostName takes DNS names, with a wildcard as the first label if need be.
-var hostName = regexp.MustCompile(`^(\*\.)?([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?\.)*[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$`)
+var hostName = regexp.MustCompile(
+	`^(\*\.)?([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?\.)*[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$`)
 
 func newKey() (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -18,13 +18,16 @@ func parsePath(dst *string, v string) error {
 func checkAccess(s *Server) []error {
 	var problems []error
 	if (s.TLSCert == "") != (s.TLSKey == "") {
-		problems = append(problems, errors.New("tls-cert and tls-key: give both or none; 'tiercel certs node' makes them"))
+		problems = append(problems,
+			errors.New("tls-cert and tls-key: give both or none; 'tiercel certs node' makes them"))
 	}
 	if s.TLSCA != "" && s.TLSCert == "" && s.TLSKey == "" {
-		problems = append(problems, errors.New("tls-ca: other nodes require a certificate from this node; give --tls-cert and --tls-key, made by 'tiercel certs node'"))
+		problems = append(problems, errors.New("tls-ca: other nodes require a certificate from this node; "+
+			"give --tls-cert and --tls-key, made by 'tiercel certs node'"))
 	}
 	if s.TLSClients == "require" && s.TLSCA == "" {
-		problems = append(problems, errors.New("tls-client-auth: require needs --tls-ca, the authority of the clients' certificates"))
+		problems = append(problems,
+			errors.New("tls-client-auth: require needs --tls-ca, the authority of the clients' certificates"))
 	}
 	return append(problems, checkExposure(s)...)
 }
@@ -33,7 +36,8 @@ func checkAccess(s *Server) []error {
 const (
 	lacksTokens = "authentication (--auth-tokens FILE, made by 'tiercel token create')"
 	lacksTLS    = "TLS (--tls-cert and --tls-key FILE, made by 'tiercel certs init-ca' and 'tiercel certs node')"
-	lacksMutual = "mutual TLS (--tls-cert, --tls-key and --tls-ca FILE, made by 'tiercel certs init-ca' and 'tiercel certs node')"
+	lacksMutual = "mutual TLS (--tls-cert, --tls-key and --tls-ca FILE, made by 'tiercel certs init-ca' and 'tiercel " +
+		"certs node')"
 )
 
 // checkExposure applies the rule that nothing is served beyond loopback without both
@@ -62,8 +66,11 @@ func checkExposure(s *Server) []error {
 		if err != nil || isLoopback(host) || len(l.lacks) == 0 {
 			continue
 		}
-		problems = append(problems, fmt.Errorf("%s: %s can be reached from other machines, without %s; add what is missing, listen on 127.0.0.1, "+
-			"or add --insecure if this network is trusted", l.name, l.address, strings.Join(l.lacks, " and without ")))
+		problems = append(problems,
+			fmt.Errorf(
+				"%s: %s can be reached from other machines, without %s; add what is missing, listen on 127.0.0.1, "+
+					"or add --insecure if this network is trusted", l.name, l.address,
+				strings.Join(l.lacks, " and without ")))
 	}
 	return problems
 }
@@ -74,8 +81,10 @@ func (s *Server) Warnings() []string {
 	if missing := s.Exposed(); s.Insecure && missing != "" {
 		out = append(out, "other machines can reach this node unprotected, as --insecure allows: "+missing)
 	}
-	if host, _, err := splitAddress(s.RPC); err == nil && isLoopback(host) && s.AuthTokens != "" && (s.TLSCA == "" || s.TLSCert == "") {
-		out = append(out, "tokens guard --http only: every process of this machine can speak to --rpc as if it were a node, without a token; "+
+	if host, _, err := splitAddress(s.RPC); err == nil && isLoopback(host) && s.AuthTokens != "" &&
+		(s.TLSCA == "" || s.TLSCert == "") {
+		out = append(out, "tokens guard --http only: every process of this machine can speak to --rpc as if it were "+
+			"a node, without a token; "+
 			"to keep them out, add "+lacksMutual)
 	}
 	return out

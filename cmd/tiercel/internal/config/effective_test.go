@@ -24,7 +24,8 @@ func TestExample_LoadsAsItIsAndWithEveryLineUncommented(t *testing.T) {
 			got, err := load(t, text, nil)
 			require.NoError(t, err)
 			assert.Equal(t, want, got, "the defaults")
-			layers, problems := loadLayers(pflag.NewFlagSet("", pflag.ContinueOnError), []string{"TIERCEL_CONFIG=" + fileWith(t, text)})
+			layers, problems := loadLayers(pflag.NewFlagSet("", pflag.ContinueOnError),
+				[]string{"TIERCEL_CONFIG=" + fileWith(t, text)})
 			require.Empty(t, problems)
 			set := 0
 			if name == "uncommented" {
@@ -56,11 +57,14 @@ func TestExample_SaysOfEverySettingWhatItMeansAndItsVariable(t *testing.T) {
 func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 	// Values that differ from the defaults, so that a field that nothing sets stays behind.
 	flags := map[string]string{
-		"data-dir": "/d", "http": "127.0.0.1:1", "rpc": "127.0.0.1:2", "advertise": "a:3", "join": "b:4", "capacity": "1GiB",
-		"discovery": "etcd", "discovery-address": "e:5", "discovery-name": "n", "found": "true", "failover": "false", "disk-type": "ssd",
+		"data-dir": "/d", "http": "127.0.0.1:1", "rpc": "127.0.0.1:2", "advertise": "a:3", "join": "b:4",
+		"capacity":  "1GiB",
+		"discovery": "etcd", "discovery-address": "e:5", "discovery-name": "n", "found": "true", "failover": "false",
+		"disk-type":      "ssd",
 		"shutdown-delay": "1s",
 		"trace-endpoint": "http://otel:4318", "trace-sample": "1",
-		"heartbeat-interval": "1s", "master-heartbeat-interval": "1s", "log-level": "warn", "log-format": "json", "pprof": "127.0.0.1:6", "insecure": "true",
+		"heartbeat-interval": "1s", "master-heartbeat-interval": "1s", "log-level": "warn", "log-format": "json",
+		"pprof": "127.0.0.1:6", "insecure": "true",
 	}
 	var before, after Server
 	for _, s := range settings {
@@ -107,7 +111,9 @@ func explain(t *testing.T, yaml string, environ []string, args ...string) map[st
 }
 
 func TestExplain_NamesTheSourceThatWon(t *testing.T) {
-	got := explain(t, "http: 127.0.0.1:1\nrpc: 127.0.0.1:2\nrack: r\n", []string{"TIERCEL_HTTP=127.0.0.1:3", "TIERCEL_RPC=127.0.0.1:4"}, "--http", "127.0.0.1:5")
+	got := explain(t, "http: 127.0.0.1:1\nrpc: 127.0.0.1:2\nrack: r\n", []string{
+		"TIERCEL_HTTP=127.0.0.1:3", "TIERCEL_RPC=127.0.0.1:4",
+	}, "--http", "127.0.0.1:5")
 	assert.Equal(t, Effective{"http", "127.0.0.1:5", "--http"}, got["http"])
 	assert.Equal(t, Effective{"rpc", "127.0.0.1:4", "TIERCEL_RPC"}, got["rpc"])
 	assert.Equal(t, "r", got["rack"].Value)
@@ -129,7 +135,8 @@ func TestWithFlagError_TellsTheOtherProblemsToo(t *testing.T) {
 
 func TestUnknownVariables_AreThoseThatAreNearlyAVerbs(t *testing.T) {
 	require.NoError(t, UnknownVariables([]string{
-		"TIERCEL_SERVER=x", "TIERCEL_TENANT=a", "TIERCEL_RPC=1", "TIERCEL_CONFIG=f", "TIERCEL_BACKUP_BUCKET=somebody's", "PATH=/bin", "TIERCEL_SERVICE_HOST=1"}))
+		"TIERCEL_SERVER=x", "TIERCEL_TENANT=a", "TIERCEL_RPC=1", "TIERCEL_CONFIG=f", "TIERCEL_BACKUP_BUCKET=somebody's",
+		"PATH=/bin", "TIERCEL_SERVICE_HOST=1"}))
 	err := UnknownVariables([]string{"TIERCEL_SEVER=x", "TIERCEL_server=y"})
 	assert.ErrorContains(t, err, "unknown variable TIERCEL_SEVER; did you mean TIERCEL_SERVER?")
 	assert.ErrorContains(t, err, "TIERCEL_server; did you mean TIERCEL_SERVER?")

@@ -21,7 +21,8 @@ func parseJoin(dst *[]string, v string) error {
 		host, port, err := net.SplitHostPort(address)
 		n, portErr := strconv.ParseUint(port, 10, 16)
 		if err != nil || portErr != nil || host == "" || n == 0 {
-			return fmt.Errorf("%q is not host:port; name the --rpc addresses of nodes of the cluster, separated by commas", address)
+			return fmt.Errorf(
+				"%q is not host:port; name the --rpc addresses of nodes of the cluster, separated by commas", address)
 		}
 		*dst = append(*dst, address)
 	}

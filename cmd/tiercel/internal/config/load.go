@@ -182,14 +182,22 @@ func loadFile(path string) (layer, Problems) {
 	// Decode into nodes to keep the literal text: a rack named 010 must not become 8.
 	var doc yaml.Node
 	if err := yaml.Unmarshal(data, &doc); err != nil {
-		return l, Problems{fmt.Errorf("config: %s cannot be read as YAML; each line must be \"key: value\": %w", path, err)}
+		return l, Problems{
+			fmt.Errorf("config: %s cannot be read as YAML; each line must be \"key: value\": %w", path, err),
+		}
 	}
 	if what := notSettings(doc); what != "" {
-		return l, Problems{fmt.Errorf("config: %s is not a YAML map of settings but %s; write one setting a line, as in \"http: 127.0.0.1:8880\"", path, what)}
+		return l, Problems{
+			fmt.Errorf("config: %s is not a YAML map of settings but %s; write one setting a line, as in \"http: "+
+				"127.0.0.1:8880\"", path, what),
+		}
 	}
 	var content map[string]yaml.Node
 	if err := doc.Decode(&content); err != nil {
-		return l, Problems{fmt.Errorf("config: the settings of %s cannot be told apart; each must be \"key: value\", once: %w", path, err)}
+		return l, Problems{
+			fmt.Errorf("config: the settings of %s cannot be told apart; each must be \"key: value\", once: %w", path,
+				err),
+		}
 	}
 	var problems Problems
 	keys := make([]string, 0, len(content))
@@ -203,7 +211,8 @@ func loadFile(path string) (layer, Problems) {
 		case !slices.Contains(names(), key):
 			problems = append(problems, fmt.Errorf("%s: unknown key %q%s", path, key, suggest(key, names(), nil)))
 		case !ok:
-			problems = append(problems, fmt.Errorf("%s (%s): must be one plain value; a list is one text with commas, \"\" is none", key, path))
+			problems = append(problems,
+				fmt.Errorf("%s (%s): must be one plain value; a list is one text with commas, \"\" is none", key, path))
 		default:
 			if err := l.values.Set(key, text); err != nil {
 				problems = append(problems, fmt.Errorf("%s (%s): %w", key, path, err))

@@ -31,9 +31,10 @@ func TestLoad_DefaultsAreThoseOfTheContract(t *testing.T) {
 	s, err := load(t, "", nil)
 	require.NoError(t, err)
 	assert.Equal(t, Server{
-		DataDir: "./tiercel-data", HTTP: "127.0.0.1:8880", S3: "127.0.0.1:8890", RPC: "127.0.0.1:8892", DiskType: "auto",
-		Discovery:         Discovery{Kind: "static", Name: "tiercel"},
-		HeartbeatInterval: 30 * time.Second, JournalInterval: 2 * time.Second, StallTimeout: 10 * time.Minute, MasterHeartbeatInterval: 500 * time.Millisecond, Failover: true,
+		DataDir: "./tiercel-data", HTTP: "127.0.0.1:8880", S3: "127.0.0.1:8890", RPC: "127.0.0.1:8892",
+		DiskType: "auto", Discovery: Discovery{Kind: "static", Name: "tiercel"},
+		HeartbeatInterval: 30 * time.Second, JournalInterval: 2 * time.Second, StallTimeout: 10 * time.Minute,
+		MasterHeartbeatInterval: 500 * time.Millisecond, Failover: true,
 		LogLevel: slog.LevelInfo, LogFormat: "text", Access: Access{TLSClients: "none"}, Traces: Traces{Share: 0.01},
 	}, s)
 }
@@ -64,10 +65,13 @@ func TestLoad_RefusesWhatCannotBeMeant(t *testing.T) {
 		env, args  []string
 		want       string
 	}{
-		{name: "port out of range", args: []string{"--http", "127.0.0.1:70000"}, want: `http (--http): "127.0.0.1:70000" has no port between 0 and 65535`},
-		{name: "no port", env: []string{"TIERCEL_RPC=localhost"}, want: `rpc (TIERCEL_RPC): "localhost" is not host:port`},
+		{name: "port out of range", args: []string{"--http", "127.0.0.1:70000"},
+			want: `http (--http): "127.0.0.1:70000" has no port between 0 and 65535`},
+		{name: "no port", env: []string{"TIERCEL_RPC=localhost"},
+			want: `rpc (TIERCEL_RPC): "localhost" is not host:port`},
 		{name: "disk type", args: []string{"--disk-type", "tape"}, want: `"tape" is not one of auto, nvme, ssd, hdd`},
-		{name: "duration without unit", yaml: "heartbeat-interval: 30\n", want: `"30" is not a duration; write it with its unit`},
+		{name: "duration without unit", yaml: "heartbeat-interval: 30\n",
+			want: `"30" is not a duration; write it with its unit`},
 		{name: "duration too short", args: []string{"--heartbeat-interval", "1ms"}, want: "allowed is 50ms to 1h0m0s"},
 		{name: "negative duration", args: []string{"--master-heartbeat-interval=-1s"}, want: "out of range"},
 		{name: "capacity in words", args: []string{"--capacity", "plenty"}, want: `"plenty" is not a size`},
@@ -76,12 +80,16 @@ func TestLoad_RefusesWhatCannotBeMeant(t *testing.T) {
 		{name: "empty data directory", args: []string{"--data-dir", ""}, want: "must name a directory"},
 		{name: "log level", args: []string{"--log-level", "verbose"}, want: "debug, info, warn, error"},
 		{name: "log format", args: []string{"--log-format", "xml"}, want: "text, json"},
-		{name: "profiles for the world", args: []string{"--pprof", "0.0.0.0:6060", "--insecure"}, want: "not on loopback"},
+		{name: "profiles for the world", args: []string{"--pprof", "0.0.0.0:6060", "--insecure"},
+			want: "not on loopback"},
 		{name: "every address", args: []string{"--http", ":8880"}, want: "add --insecure"},
-		{name: "another machine's address", args: []string{"--rpc", "192.0.2.1:1"}, want: "rpc: 192.0.2.1:1 can be reached from other machines"},
+		{name: "another machine's address", args: []string{"--rpc", "192.0.2.1:1"},
+			want: "rpc: 192.0.2.1:1 can be reached from other machines"},
 		{name: "a name that may resolve to anything", args: []string{"--http", "box:1"}, want: "add --insecure"},
-		{name: "one port for two", args: []string{"--http", "127.0.0.1:1", "--rpc", "127.0.0.1:1"}, want: "give each a port of its own"},
-		{name: "advertised nowhere", args: []string{"--advertise", "0.0.0.0:1"}, want: "no host that other nodes could reach"},
+		{name: "one port for two", args: []string{"--http", "127.0.0.1:1", "--rpc", "127.0.0.1:1"},
+			want: "give each a port of its own"},
+		{name: "advertised nowhere", args: []string{"--advertise", "0.0.0.0:1"},
+			want: "no host that other nodes could reach"},
 		{name: "advertised port 0", args: []string{"--advertise", "a:0"}, want: "not 0"},
 		{name: "key with a slip", yaml: "data_dri: x\n", want: `unknown key "data_dri"; did you mean data-dir?`},
 		{name: "key with an underscore", yaml: "disk_type: ssd\n", want: "did you mean disk-type?"},
@@ -92,13 +100,16 @@ func TestLoad_RefusesWhatCannotBeMeant(t *testing.T) {
 		{name: "a map for a value", yaml: "http:\n  port: 1\n", want: "must be one plain value"},
 		{name: "key twice", yaml: "dc: a\ndc: b\n", want: "already defined"},
 		{name: "not a map", yaml: "- a\n", want: "is not a YAML map of settings"},
-		{name: "a list", yaml: "- http: 127.0.0.1:1\n", want: "but a list; write one setting a line, as in \"http: 127.0.0.1:8880\""},
+		{name: "a list", yaml: "- http: 127.0.0.1:1\n",
+			want: "but a list; write one setting a line, as in \"http: 127.0.0.1:8880\""},
 		{name: "a word", yaml: "http\n", want: "but one plain value; write one setting a line"},
 		{name: "no YAML", yaml: "http: [\n", want: "cannot be read as YAML"},
-		{name: "variable of a feature that is not there", env: []string{"TIERCEL_SHARDS=x"}, want: "unknown variable TIERCEL_SHARDS"},
+		{name: "variable of a feature that is not there", env: []string{"TIERCEL_SHARDS=x"},
+			want: "unknown variable TIERCEL_SHARDS"},
 		{name: "variable with a slip", env: []string{"TIERCEL_DATADIR=x"}, want: "did you mean TIERCEL_DATA_DIR?"},
 		{name: "variable in lower case", env: []string{"TIERCEL_http=127.0.0.1:1"}, want: "did you mean TIERCEL_HTTP?"},
-		{name: "no such file", args: []string{"--config", "/nonexistent.yaml"}, want: "there is no file /nonexistent.yaml"},
+		{name: "no such file", args: []string{"--config", "/nonexistent.yaml"},
+			want: "there is no file /nonexistent.yaml"},
 		{name: "a directory for a file", args: []string{"--config", "."}, want: ". is not a regular file"},
 	}
 	for _, c := range cases {
@@ -113,7 +124,8 @@ func TestLoad_RefusesWhatCannotBeMeant(t *testing.T) {
 }
 
 func TestLoad_ReportsEveryProblemAtOnce(t *testing.T) {
-	_, err := load(t, "colour: red\nhttp: nowhere\n", []string{"TIERCEL_RAK=1"}, "--disk-type", "tape", "--capacity", "x")
+	_, err := load(t, "colour: red\nhttp: nowhere\n", []string{"TIERCEL_RAK=1"}, "--disk-type", "tape",
+		"--capacity", "x")
 	require.Error(t, err)
 	assert.Len(t, err, 5)
 	for _, want := range []string{"5 problems", "colour", "nowhere", "TIERCEL_RAK", "tape", "capacity"} {
@@ -159,27 +171,36 @@ func TestLoad_ValuesOfTheFileAreItsText(t *testing.T) {
 }
 
 func TestParseBytes_ReadsSizesAsPeopleWriteThem(t *testing.T) {
-	good := map[string]int64{"0": 0, "4096": 4096, "10GiB": 10 << 30, "1.5 KiB": 1536, "2tb": 2e12, "7B": 7, "9223372036854775807": 1<<63 - 1}
+	good := map[string]int64{
+		"0": 0, "4096": 4096, "10GiB": 10 << 30, "1.5 KiB": 1536, "2tb": 2e12, "7B": 7,
+		"9223372036854775807": 1<<63 - 1,
+	}
 	for text, want := range good {
 		got, err := ParseBytes(text)
 		assert.NoError(t, err, text)
 		assert.Equal(t, want, got, text)
 	}
-	for _, text := range []string{"", "GiB", "-1", "-1GiB", "10G", "1e9", "0x10", "NaN", "Inf", "infB", "99999PiB", "1_000", "9223372036854775808", "0.4", "1.5B", "0.0001KiB"} {
+	for _, text := range []string{
+		"", "GiB", "-1", "-1GiB", "10G", "1e9", "0x10", "NaN", "Inf", "infB", "99999PiB", "1_000",
+		"9223372036854775808", "0.4", "1.5B", "0.0001KiB",
+	} {
 		_, err := ParseBytes(text)
 		assert.Error(t, err, text)
 	}
 }
 
 func TestFormatBytes_KeepsToOneDecimal(t *testing.T) {
-	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 1<<20 - 1: "1.0 MiB", 5 << 40: "5.0 TiB"} {
+	for n, want := range map[int64]string{
+		0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 1<<20 - 1: "1.0 MiB", 5 << 40: "5.0 TiB",
+	} {
 		assert.Equal(t, want, FormatBytes(n))
 	}
 	assert.False(t, strings.Contains(FormatBytes(1<<62), "1024"))
 }
 
 func TestLoad_BeyondLoopbackBothAuthenticationAndTLSAreWantedUnlessInsecure(t *testing.T) {
-	const tokens, secret, mutual = "--auth-tokens FILE, made by", "--tls-cert and --tls-key FILE, made by", "--tls-cert, --tls-key and --tls-ca FILE, made by"
+	const tokens, secret, mutual = "--auth-tokens FILE, made by", "--tls-cert and --tls-key FILE, made by",
+		"--tls-cert, --tls-key and --tls-ca FILE, made by"
 	all := []string{"--auth-tokens=t", "--tls-cert=c", "--tls-key=k", "--tls-ca=a"}
 	open := []string{"--http=0.0.0.0:1", "--rpc=0.0.0.0:2"}
 	for _, c := range []struct {
@@ -205,7 +226,8 @@ func TestLoad_BeyondLoopbackBothAuthenticationAndTLSAreWantedUnlessInsecure(t *t
 			}
 			require.Error(t, err)
 			for _, text := range []string{tokens, secret, mutual} {
-				assert.Equal(t, slices.Contains(c.lacks, text), strings.Contains(err.Error(), text), "%q in %v", text, err)
+				assert.Equal(t, slices.Contains(c.lacks, text), strings.Contains(err.Error(), text),
+					"%q in %v", text, err)
 			}
 			assert.Contains(t, err.Error(), "add --insecure")
 		})
@@ -227,7 +249,8 @@ func TestWarnings_SayWhoCanSpeakToANodePastItsTokens(t *testing.T) {
 		{"loopback with tokens", []string{"--auth-tokens=t"}, []string{"tokens guard --http only", "--tls-ca"}},
 		{"loopback with tokens and half of TLS", mutual[:3], []string{"tokens guard --http only"}},
 		{"loopback with all of it", mutual, nil},
-		{"open and insecure", []string{"--insecure", "--http=0.0.0.0:1", "--rpc=0.0.0.0:2"}, []string{"as --insecure allows", "without authentication", "mutual TLS"}},
+		{"open and insecure", []string{"--insecure", "--http=0.0.0.0:1", "--rpc=0.0.0.0:2"},
+			[]string{"as --insecure allows", "without authentication", "mutual TLS"}},
 		{"open with all of it", append([]string{"--http=0.0.0.0:1", "--rpc=0.0.0.0:2", "--insecure"}, mutual...), nil},
 	} {
 		s, err := load(t, "", nil, c.args...)

@@ -83,38 +83,50 @@ type setting struct {
 }
 
 var settings = []setting{
-	{name: "data-dir", value: "./tiercel-data", usage: "`DIR` that holds everything the node keeps, its audit log too (audit/)",
+	{name: "data-dir", value: "./tiercel-data",
+		usage: "`DIR` that holds everything the node keeps, its audit log too (audit/)",
 		parse: func(s *Server, v string) error { return parseDir(&s.DataDir, v) }},
 	{name: "http", value: "127.0.0.1:8880", usage: "`HOST:PORT` of the HTTP API; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.HTTP, v) }},
-	{name: "s3", value: DefaultS3, usage: "`HOST:PORT` of the S3 interface, or off; port 0 picks a free one; if another node of this machine has the default port, S3 stays off",
+	{name: "s3", value: DefaultS3, usage: "`HOST:PORT` of the S3 interface, or off; port 0 picks a free one; " +
+		"if another node of this machine has the default port, S3 stays off",
 		parse: func(s *Server, v string) error { return parseS3(&s.S3, v) }},
-	{name: "s3-domain", usage: "`DOMAIN` whose subdomains are buckets, too: s3.example.com for https://BUCKET.s3.example.com/KEY",
+	{name: "s3-domain",
+		usage: "`DOMAIN` whose subdomains are buckets, too: s3.example.com for https://BUCKET.s3.example.com/KEY",
 		parse: func(s *Server, v string) error { return parseLabel(&s.S3Domain, v) }},
 	{name: "rpc", value: "127.0.0.1:8892", usage: "`HOST:PORT` for other nodes; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.RPC, v) }},
 	{name: "advertise", usage: "`HOST:PORT` at which other nodes reach this one (default: as --rpc is bound)",
 		parse: func(s *Server, v string) error { return parseAdvertise(&s.Advertise, v) }},
-	{name: "join", usage: "`HOST:PORT,…` rpc addresses of nodes of the cluster to join; only hints once this node belongs to it. " +
-		"New nodes that all have the same list wait for 'tiercel init'",
+	{name: "join",
+		usage: "`HOST:PORT,…` rpc addresses of nodes of the cluster to join; " +
+			"only hints once this node belongs to it. " +
+			"New nodes that all have the same list wait for 'tiercel init'",
 		parse: func(s *Server, v string) error { return parseJoin(&s.Join, v) }},
-	{name: "discovery", value: "static", usage: "`HOW` nodes find each other: static (by --join), etcd, consul or kubernetes",
+	{name: "discovery", value: "static",
+		usage: "`HOW` nodes find each other: static (by --join), etcd, consul or kubernetes",
 		parse: func(s *Server, v string) error {
 			return parseOneOf(&s.Discovery.Kind, v, "static", "etcd", "consul", "kubernetes")
 		}},
-	{name: "discovery-address", usage: "`HOST:PORT,…` or URLs of etcd, or of the Consul agent (default: on this machine, its usual port)",
+	{name: "discovery-address",
+		usage: "`HOST:PORT,…` or URLs of etcd, or of the Consul agent (default: on this machine, its usual port)",
 		parse: func(s *Server, v string) error { return parseServices(&s.Discovery.Address, v) }},
 	{name: "discovery-name", value: "tiercel", usage: "`NAME` under which the nodes of one cluster register",
 		parse: func(s *Server, v string) error { return parseName(&s.Discovery.Name, v) }},
-	{name: "found", value: "false", boolean: true, usage: "with discovery: found a new cluster if nobody is registered; for exactly one node",
+	{name: "found", value: "false", boolean: true,
+		usage: "with discovery: found a new cluster if nobody is registered; for exactly one node",
 		parse: func(s *Server, v string) error { return parseBool(&s.Discovery.Found, v) }},
-	{name: "failover", value: "true", boolean: true, usage: "let three or five nodes vote, so that a dead master is replaced; used only when a cluster is founded",
+	{name: "failover", value: "true", boolean: true,
+		usage: "let three or five nodes vote, so that a dead master is replaced; used only when a cluster is founded",
 		parse: func(s *Server, v string) error { return parseBool(&s.Failover, v) }},
-	{name: "license", usage: "`FILE` with a signed licence; used to found a cluster, or installed after joining if it is newer than the cluster's",
+	{name: "license", usage: "`FILE` with a signed licence; used to found a cluster, or installed after joining if " +
+		"it is newer than the cluster's",
 		parse: func(s *Server, v string) error { s.License = v; return nil }},
 	{name: "disk-type", value: "auto", usage: "`TYPE` of the disk: auto, nvme, ssd or hdd",
 		parse: func(s *Server, v string) error { return parseOneOf(&s.DiskType, v, "auto", "nvme", "ssd", "hdd") }},
-	{name: "dc", usage: "`LABEL` of the datacenter; below the licence level enterprise it is the same for all nodes of a cluster",
+	{name: "dc",
+		usage: "`LABEL` of the datacenter; below the licence level enterprise it is the same for all nodes of a " +
+			"cluster",
 		parse: func(s *Server, v string) error { return parseLabel(&s.DC, v) }},
 	{name: "rack", usage: "`LABEL` of the rack",
 		parse: func(s *Server, v string) error { return parseLabel(&s.Rack, v) }},
@@ -130,11 +142,14 @@ var settings = []setting{
 		parse: func(s *Server, v string) error {
 			return parseInterval(&s.MasterHeartbeatInterval, v, minHeartbeat, maxMasterHeartbeat)
 		}},
-	{name: "journal-interval", value: "2s", usage: "`DURATION` between two pieces of the commit journal that 'tiercel recover' reads, 100ms to 1h; the master's value applies",
+	{name: "journal-interval", value: "2s",
+		usage: "`DURATION` between two pieces of the commit journal that 'tiercel recover' reads, 100ms to 1h; " +
+			"the master's value applies",
 		parse: func(s *Server, v string) error {
 			return parseInterval(&s.JournalInterval, v, minJournal, maxJournal)
 		}},
-	{name: "stall-timeout", value: "10m", usage: "`DURATION` that a client may pause within an upload or a download, 1s to 24h; 30s at most while memory or connections are short",
+	{name: "stall-timeout", value: "10m", usage: "`DURATION` that a client may pause within an upload or a download, " +
+		"1s to 24h; 30s at most while memory or connections are short",
 		parse: func(s *Server, v string) error { return parseInterval(&s.StallTimeout, v, minStall, maxStall) }},
 	{name: "shutdown-delay", value: "0s",
 		usage: "`DURATION` that the node serves on after SIGTERM while /readyz fails, for load balancers; up to 10m",
@@ -149,19 +164,26 @@ var settings = []setting{
 		usage: "`URL` of an OTLP/HTTP receiver for OpenTelemetry traces, such as http://localhost:4318 (default: off)"},
 	{name: "trace-sample", value: "0.01", parse: parseTraceSample,
 		usage: "`SHARE` of the requests that are traced, 0 to 1; a request's traceparent header overrides it"},
-	{name: "auth-tokens", usage: "`FILE` of bearer tokens, made by 'tiercel token create'; every request needs one then",
+	{name: "auth-tokens",
+		usage: "`FILE` of bearer tokens, made by 'tiercel token create'; every request needs one then",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},
-	{name: "link-secrets", usage: "`FILE` with the tokens that links show to other clusters; see 'tiercel link add --help'",
+	{name: "link-secrets",
+		usage: "`FILE` with the tokens that links show to other clusters; see 'tiercel link add --help'",
 		parse: func(s *Server, v string) error { return parsePath(&s.LinkSecrets, v) }},
-	{name: "tls-cert", usage: "`FILE` with the certificate of this node, PEM, made by 'tiercel certs node'; HTTP speaks TLS then",
+	{name: "tls-cert",
+		usage: "`FILE` with the certificate of this node, PEM, made by 'tiercel certs node'; HTTP speaks TLS then",
 		parse: func(s *Server, v string) error { return parsePath(&s.TLSCert, v) }},
 	{name: "tls-key", usage: "`FILE` with the key of --tls-cert, PEM",
 		parse: func(s *Server, v string) error { return parsePath(&s.TLSKey, v) }},
-	{name: "tls-ca", usage: "`FILE` with the authority of the cluster, PEM; nodes then speak TLS and show each other their certificates",
+	{name: "tls-ca",
+		usage: "`FILE` with the authority of the cluster, PEM; nodes then speak TLS and show each other their " +
+			"certificates",
 		parse: func(s *Server, v string) error { return parsePath(&s.TLSCA, v) }},
-	{name: "tls-client-auth", value: "none", usage: "`WHAT` clients of HTTP show beside a token: none, or require for a certificate of --tls-ca, probes too",
+	{name: "tls-client-auth", value: "none",
+		usage: "`WHAT` clients of HTTP show beside a token: none, or require for a certificate of --tls-ca, probes too",
 		parse: func(s *Server, v string) error { return parseOneOf(&s.TLSClients, v, "none", "require") }},
-	{name: "insecure", value: "false", boolean: true, usage: "allow listening beyond loopback without authentication and TLS",
+	{name: "insecure", value: "false", boolean: true,
+		usage: "allow listening beyond loopback without authentication and TLS",
 		parse: func(s *Server, v string) error { return parseBool(&s.Insecure, v) }},
 }
 

@@ -20,7 +20,8 @@ func Nearest(word string, candidates []string) string {
 	}
 	// "heartbeat" for "heartbeat-interval": a whole word of the name.
 	for _, c := range candidates {
-		if len(normal) >= 4 && (strings.HasPrefix(c, normal+"-") || strings.HasSuffix(c, "-"+normal) || strings.HasPrefix(normal, c+"-")) {
+		if len(normal) >= 4 &&
+			(strings.HasPrefix(c, normal+"-") || strings.HasSuffix(c, "-"+normal) || strings.HasPrefix(normal, c+"-")) {
 			return c
 		}
 	}

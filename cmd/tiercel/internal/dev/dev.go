@@ -99,13 +99,15 @@ func (c *cluster) up(ctx context.Context) (err error) {
 		case err == nil:
 			up = append(up, n)
 		case founded && model.CodeOf(err) == model.CodeUnavailable:
-			c.say("node-%d is left out; the others go on. If it was removed from the cluster, remove its directory, and the next start makes a new node", n.number)
+			c.say("node-%d is left out; the others go on. If it was removed from the cluster, remove its directory, "+
+				"and the next start makes a new node", n.number)
 		default:
 			return err
 		}
 	}
 	if len(up) == 0 {
-		return model.Errorf(model.CodeUnavailable, "start local cluster", "every node ended before it was ready; their logs in %s say why", opt.Dir)
+		return model.Errorf(model.CodeUnavailable, "start local cluster",
+			"every node ended before it was ready; their logs in %s say why", opt.Dir)
 	}
 	c.nodes = up
 	return nil
@@ -141,7 +143,8 @@ func readPorts(dir string, n int) ([]ports, error) {
 		err = yaml.Unmarshal(text, &known)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "%s cannot be read; remove it, or choose another directory with --data-dir: %w", name, err)
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"%s cannot be read; remove it, or choose another directory with --data-dir: %w", name, err)
 	}
 	var open []net.Listener
 	defer func() {
@@ -180,8 +183,10 @@ func (c *cluster) start(i int) (*node, error) {
 	}
 	defer func() { _ = log.Close() }() // the process has its own
 	args := []string{
-		"server", "--data-dir", filepath.Join(c.opt.Dir, name), "--http", address(c.ports[i].HTTP), "--rpc", address(c.ports[i].RPC), "--s3", address(c.ports[i].S3),
-		"--host", fmt.Sprintf("host-%d", i+1), "--rack", fmt.Sprintf("rack-%d", i%2+1), "--dc", "local", "--disk-type", diskTypes[i%len(diskTypes)],
+		"server", "--data-dir", filepath.Join(c.opt.Dir, name), "--http", address(c.ports[i].HTTP), "--rpc",
+		address(c.ports[i].RPC), "--s3", address(c.ports[i].S3),
+		"--host", fmt.Sprintf("host-%d", i+1), "--rack", fmt.Sprintf("rack-%d", i%2+1), "--dc", "local", "--disk-type",
+		diskTypes[i%len(diskTypes)],
 		"--heartbeat-interval", c.opt.Heartbeat.String(), "--master-heartbeat-interval", c.opt.MasterInterval.String(),
 	}
 	if c.opt.License != "" {
@@ -230,7 +235,8 @@ func (c *cluster) follow(n *node, out io.Reader) {
 	ends := c.ends
 	c.mu.Unlock()
 	if !ends {
-		c.say("node-%d has ended: %s; its log is %s", n.number, n.cmd.ProcessState, filepath.Join(c.opt.Dir, fmt.Sprintf("node-%d.log", n.number)))
+		c.say("node-%d has ended: %s; its log is %s", n.number, n.cmd.ProcessState,
+			filepath.Join(c.opt.Dir, fmt.Sprintf("node-%d.log", n.number)))
 	}
 	close(n.done)
 }
@@ -252,7 +258,8 @@ func (c *cluster) waitReady(ctx context.Context, n *node) error {
 	case <-n.done:
 		return model.Errorf(model.CodeUnavailable, op, "it ended before it was ready; %s says why", log)
 	case <-time.After(readyWithin):
-		return model.Errorf(model.CodeDeadlineExceeded, op, "it was not ready within %v; %s may say why", readyWithin, log)
+		return model.Errorf(model.CodeDeadlineExceeded, op,
+			"it was not ready within %v; %s may say why", readyWithin, log)
 	}
 }
 
@@ -263,7 +270,8 @@ func (c *cluster) explain() {
 	}
 	url, environment, curl, more := "http://"+address(c.ports[first].HTTP), "", "", ""
 	if c.secured != nil {
-		url, environment, curl, more = "https://"+address(c.ports[first].HTTP), c.secured.environment(), c.secured.curl(), c.secured.more()
+		url, environment, curl, more =
+			"https://"+address(c.ports[first].HTTP), c.secured.environment(), c.secured.curl(), c.secured.more()
 	}
 	pids := make([]string, len(c.nodes))
 	for i, n := range c.nodes {
@@ -272,7 +280,8 @@ func (c *cluster) explain() {
 	another := ""
 	if len(c.nodes) > 1 {
 		scheme, _, _ := strings.Cut(url, "://")
-		another = fmt.Sprintf("\nCommands go on while one is down if they know another: --server %s,%s://%s", url, scheme, address(c.ports[c.nodes[1].number-1].HTTP))
+		another = fmt.Sprintf("\nCommands go on while one is down if they know another: --server %s,%s://%s", url,
+			scheme, address(c.ports[c.nodes[1].number-1].HTTP))
 	}
 	c.say(`
 %d nodes are up; data and logs are in %s. Any of them takes requests:
@@ -286,7 +295,8 @@ func (c *cluster) explain() {
 %s
 Kill one with kill -9 and watch; their process ids: %s.%s
 Ctrl-C stops them all; the same command starts them again.`,
-		len(c.nodes), c.opt.Dir, url, environment, curl, url, curl, url, c.s3Example(first), more, strings.Join(pids, ", "), another)
+		len(c.nodes), c.opt.Dir, url, environment, curl, url, curl, url, c.s3Example(first), more,
+		strings.Join(pids, ", "), another)
 }
 
 // s3Example lists a bucket with the command line of AWS.
@@ -296,7 +306,8 @@ func (c *cluster) s3Example(i int) string {
 		return "env $(cat " + c.secured.s3Key() + ") AWS_CA_BUNDLE=" + c.secured.ca() + " " +
 			fmt.Sprintf(list, "https", address(c.ports[i].S3))
 	}
-	return "AWS_ACCESS_KEY_ID=tiercel AWS_SECRET_ACCESS_KEY=tiercel " + fmt.Sprintf(list, "http", address(c.ports[i].S3))
+	return "AWS_ACCESS_KEY_ID=tiercel AWS_SECRET_ACCESS_KEY=tiercel " +
+		fmt.Sprintf(list, "http", address(c.ports[i].S3))
 }
 
 // stop sends SIGTERM to every process, and SIGKILL after stopWithin.

@@ -20,14 +20,17 @@ func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {
 	require.NoError(t, err)
 	said := func(s *secured) string {
 		var out bytes.Buffer
-		c := &cluster{opt: Options{Dir: dir, Out: &out}, ports: []ports{{HTTP: 1, RPC: 2}}, secured: s, mu: new(sync.Mutex)}
+		c := &cluster{
+			opt: Options{Dir: dir, Out: &out}, ports: []ports{{HTTP: 1, RPC: 2}}, secured: s, mu: new(sync.Mutex),
+		}
 		c.explain()
 		return out.String()
 	}
 	file := filepath.Join(dir, "tokens.yaml")
 	for _, want := range []string{
 		"token create --file " + file, "token list --file " + file, "token revoke me --file " + file,
-		"TIERCEL_TLS_CA=" + filepath.Join(dir, "certs", "ca.crt"), "TIERCEL_TOKEN=$(cat " + filepath.Join(dir, "admin.token") + ")", "https://127.0.0.1:1",
+		"TIERCEL_TLS_CA=" + filepath.Join(dir, "certs", "ca.crt"),
+		"TIERCEL_TOKEN=$(cat " + filepath.Join(dir, "admin.token") + ")", "https://127.0.0.1:1",
 	} {
 		assert.Contains(t, said(made), want)
 	}

@@ -15,7 +15,8 @@ func writeLicense(opt Options) error {
 		return nil
 	}
 	if err := os.WriteFile(licenseFile(opt.Dir), []byte(opt.License), 0o644); err != nil {
-		return model.Errorf(model.CodeUnavailable, "start local cluster", "%s cannot be written: %w", licenseFile(opt.Dir), err)
+		return model.Errorf(model.CodeUnavailable, "start local cluster", "%s cannot be written: %w",
+			licenseFile(opt.Dir), err)
 	}
 	return nil
 }

@@ -32,13 +32,18 @@ func secure(dir string, n int) (*secured, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &secured{certs: filepath.Join(dir, "certs"), tokens: filepath.Join(dir, "tokens.yaml"), admin: filepath.Join(dir, "admin.token")}
+	s := &secured{
+		certs: filepath.Join(dir, "certs"), tokens: filepath.Join(dir, "tokens.yaml"),
+		admin: filepath.Join(dir, "admin.token"),
+	}
 	now := time.Now()
 	if _, err := certs.InitCA(s.certs, now); err != nil && model.CodeOf(err) != model.CodeConflict {
 		return nil, err
 	}
 	for i := range n {
-		_, err := certs.Issue(certs.Request{Dir: s.certs, Name: nodeName(i), Names: []string{"127.0.0.1", "localhost"}, Days: certs.NodeDays}, now)
+		_, err := certs.Issue(certs.Request{
+			Dir: s.certs, Name: nodeName(i), Names: []string{"127.0.0.1", "localhost"}, Days: certs.NodeDays,
+		}, now)
 		if err != nil && model.CodeOf(err) != model.CodeConflict {
 			return nil, err
 		}
@@ -83,7 +88,8 @@ func (s *secured) admit() error {
 		return nil
 	case known && errors.Is(err, os.ErrNotExist):
 		return model.Errorf(model.CodeConflict, op, "%s is gone, and %s knows no secret, only its hash: "+
-			"'tiercel token create --file %[2]s --name me --role admin' prints another one, to be written to %[1]s", s.admin, s.tokens)
+			"'tiercel token create --file %[2]s --name me --role admin' prints another one, to be written to %[1]s",
+			s.admin, s.tokens)
 	case errors.Is(err, os.ErrNotExist):
 		secret, err := access.NewSecret(rand.Reader)
 		if err != nil {
@@ -98,7 +104,8 @@ func (s *secured) admit() error {
 	}
 	hash, err := access.HashOf(strings.TrimSpace(string(text)))
 	if err != nil {
-		return model.Errorf(model.CodeInvalidArgument, op, "%s holds no token; remove it, and another one is made: %w", s.admin, err)
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"%s holds no token; remove it, and another one is made: %w", s.admin, err)
 	}
 	return tokens.Add(s.tokens, access.Entry{Name: "admin", Hash: hash, Role: model.RoleAdmin, Cluster: true})
 }

@@ -128,7 +128,8 @@ func (s *secured) admitLink() error {
 		return err
 	}
 	name := fmt.Sprintf("%s-%x", linkName, hash[:3]) // a start that was cut short may have left another one
-	if err := tokens.Add(s.tokens, access.Entry{Name: name, Hash: hash, Role: model.RoleLink, Cluster: true}); err != nil {
+	if err := tokens.Add(s.tokens,
+		access.Entry{Name: name, Hash: hash, Role: model.RoleLink, Cluster: true}); err != nil {
 		return err
 	}
 	text := fmt.Appendf(nil, "secrets:\n  - name: %s\n    token: %s\n    ca: certs/ca.crt\n", linkName, token)

@@ -63,19 +63,24 @@ func (f *fortress) must(args ...string) string {
 
 // as is the environment of somebody with a token who knows the authority.
 func (f *fortress) as(token string, n *procs.Node) []string {
-	return []string{"TIERCEL_TOKEN=" + token, "TIERCEL_TLS_CA=" + filepath.Join(f.certs, "ca.crt"), "TIERCEL_SERVER=" + n.Server()}
+	return []string{
+		"TIERCEL_TOKEN=" + token, "TIERCEL_TLS_CA=" + filepath.Join(f.certs, "ca.crt"), "TIERCEL_SERVER=" + n.Server(),
+	}
 }
 
 func (f *fortress) argsOf(name string) []string {
 	return []string{
-		"--tls-ca", filepath.Join(f.certs, "ca.crt"), "--tls-cert", filepath.Join(f.certs, name+".crt"), "--tls-key", filepath.Join(f.certs, name+".key"),
+		"--tls-ca", filepath.Join(f.certs, "ca.crt"), "--tls-cert", filepath.Join(f.certs, name+".crt"), "--tls-key",
+		filepath.Join(f.certs, name+".key"),
 		"--auth-tokens", f.tokens,
 	}
 }
 
 func newFortress(t *testing.T, args ...string) *fortress {
 	dir := t.TempDir()
-	f := &fortress{t: t, certs: filepath.Join(dir, "certs"), tokens: filepath.Join(dir, "tokens.yaml"), roots: x509.NewCertPool()}
+	f := &fortress{
+		t: t, certs: filepath.Join(dir, "certs"), tokens: filepath.Join(dir, "tokens.yaml"), roots: x509.NewCertPool(),
+	}
 	f.must("certs", "init-ca", "--dir", f.certs)
 	for i := range 3 {
 		f.must("certs", "node", fmt.Sprintf("node-%d", i+1), "--dir", f.certs, "--names", "127.0.0.1")
@@ -84,13 +89,17 @@ func newFortress(t *testing.T, args ...string) *fortress {
 	require.NoError(t, err)
 	require.True(t, f.roots.AppendCertsFromPEM(ca))
 	create := func(name, role string, bound ...string) string {
-		return f.must(append([]string{"token", "create", "--file", f.tokens, "--name", name, "--role", role}, bound...)...)
+		return f.must(append([]string{
+			"token", "create", "--file", f.tokens, "--name", name, "--role", role,
+		}, bound...)...)
 	}
 	f.admin, f.watcher = create("ops", "admin", "--cluster"), create("prometheus", "read-only", "--cluster")
-	f.acme, f.other = create("trainer", "read-write", "--tenant", "acme"), create("guest", "read-write", "--tenant", "umbrella")
+	f.acme, f.other =
+		create("trainer", "read-write", "--tenant", "acme"), create("guest", "read-write", "--tenant", "umbrella")
 	f.reader, f.boss = create("reader", "read-only", "--tenant", "acme"), create("boss", "admin", "--tenant", "acme")
 	f.Cluster, err = procs.Start(procs.Options{
-		Binary: build(t), Dir: dir, Nodes: 3, Token: f.admin, TLS: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS12},
+		Binary: build(t), Dir: dir, Nodes: 3, Token: f.admin,
+		TLS:    &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS12},
 		Args:   append([]string{"--heartbeat-interval", "500ms"}, args...),
 		ArgsOf: func(number int) []string { return f.argsOf(fmt.Sprintf("node-%d", number)) },
 	})
@@ -139,15 +148,19 @@ func (f *fortress) clientsAreLetInByTokenAndAuthority() {
 		{"stored by one node", f.as(f.acme, first), []string{"put", src, "/models/w"}, 0, ""},
 		{"read from another", f.as(f.acme, last), []string{"get", "/models/w", dst}, 0, ""},
 		{"no token", f.as("", first), []string{"get", "/models/w", "-"}, 1, "unauthenticated"},
-		{"a token nobody made", f.as("tiercel_"+strings.Repeat("A", 43), first), []string{"ls", "/"}, 1, "not known to this node"},
+		{"a token nobody made", f.as("tiercel_"+strings.Repeat("A", 43), first), []string{"ls", "/"}, 1,
+			"not known to this node"},
 		{"another tenant", f.as(f.other, first), []string{"rm", "/models/w"}, 1, "not_found"},
-		{"another tenant by name", f.as(f.other, first), []string{"rm", "/models/w", "--tenant", "acme"}, 1, "not_found"},
+		{"another tenant by name", f.as(f.other, first), []string{"rm", "/models/w", "--tenant", "acme"},
+			1, "not_found"},
 		{"an admin by name", f.as(f.admin, first), []string{"ls", "/models/", "--tenant", "acme"}, 0, ""},
 		{"reading only", f.as(f.watcher, first), []string{"put", src, "/models/x"}, 1, "permission_denied"},
 		{"the cluster's state for a tenant", f.as(f.acme, first), []string{"status"}, 1, "permission_denied"},
 		{"the cluster's state", f.as(f.watcher, first), []string{"status"}, 0, ""},
-		{"an authority that is not known", append(f.as(f.acme, first), "TIERCEL_TLS_CA="), []string{"ls", "/"}, 1, "not trusted"},
-		{"without TLS", append(f.as(f.acme, first), "TIERCEL_SERVER=http://"+first.HTTP), []string{"ls", "/"}, 1, "use https://"},
+		{"an authority that is not known", append(f.as(f.acme, first), "TIERCEL_TLS_CA="), []string{"ls", "/"}, 1,
+			"not trusted"},
+		{"without TLS", append(f.as(f.acme, first), "TIERCEL_SERVER=http://"+first.HTTP), []string{"ls", "/"}, 1,
+			"use https://"},
 	} {
 		out, errs, status := f.cli(c.env, c.args...)
 		assert.Equal(t, c.status, status, "%s: %s%s", c.name, out, errs)
@@ -165,9 +178,14 @@ func (f *fortress) nobodySpeaksToANodeWithoutACertificate() {
 	laptop, err := tls.LoadX509KeyPair(filepath.Join(f.certs, "laptop.crt"), filepath.Join(f.certs, "laptop.key"))
 	require.NoError(f.t, err)
 	for name, secret := range map[string]credentials.TransportCredentials{
-		"plain": insecure.NewCredentials(), "no certificate": credentials.NewTLS(&tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS13}),
-		"of a client":          credentials.NewTLS(&tls.Config{RootCAs: f.roots, Certificates: []tls.Certificate{laptop}, MinVersion: tls.VersionTLS13}),
-		"of another authority": credentials.NewTLS(&tls.Config{RootCAs: f.roots, Certificates: []tls.Certificate{foreign}, MinVersion: tls.VersionTLS13}),
+		"plain":          insecure.NewCredentials(),
+		"no certificate": credentials.NewTLS(&tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS13}),
+		"of a client": credentials.NewTLS(&tls.Config{
+			RootCAs: f.roots, Certificates: []tls.Certificate{laptop}, MinVersion: tls.VersionTLS13,
+		}),
+		"of another authority": credentials.NewTLS(&tls.Config{
+			RootCAs: f.roots, Certificates: []tls.Certificate{foreign}, MinVersion: tls.VersionTLS13,
+		}),
 	} {
 		conn, err := grpc.NewClient(f.Nodes[0].RPC, grpc.WithTransportCredentials(secret))
 		require.NoError(f.t, err)
@@ -191,9 +209,13 @@ func (f *fortress) aNodeWithoutACertificateOfTheClusterIsKeptOut() {
 	cert, key := f.foreignCertificate()
 	for name, args := range map[string][]string{
 		"without a certificate": nil,
-		"of another cluster":    {"--tls-ca", filepath.Join(filepath.Dir(cert), "ca.crt"), "--tls-cert", cert, "--tls-key", key},
+		"of another cluster": {"--tls-ca", filepath.Join(filepath.Dir(cert), "ca.crt"), "--tls-cert", cert,
+			"--tls-key", key},
 	} {
-		args = append([]string{"server", "--data-dir", f.t.TempDir(), "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--join", f.Nodes[0].RPC}, args...)
+		args = append([]string{
+			"server", "--data-dir", f.t.TempDir(), "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--join",
+			f.Nodes[0].RPC,
+		}, args...)
 		cmd := exec.Command(build(f.t), args...)
 		var out bytes.Buffer
 		cmd.Stdout = &out
@@ -205,7 +227,8 @@ func (f *fortress) aNodeWithoutACertificateOfTheClusterIsKeptOut() {
 		})
 	}
 	// One that claims a certificate of ours does not even start with a foreign one.
-	_, errs, status := f.cli(nil, "server", "--data-dir", f.t.TempDir(), "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0",
+	_, errs, status := f.cli(nil, "server", "--data-dir", f.t.TempDir(), "--http", "127.0.0.1:0", "--rpc",
+		"127.0.0.1:0",
 		"--tls-ca", filepath.Join(f.certs, "ca.crt"), "--tls-cert", cert, "--tls-key", key)
 	assert.Equal(f.t, 2, status)
 	assert.Contains(f.t, errs, "other nodes would refuse it")
@@ -257,7 +280,8 @@ func (f *fortress) tokensAreReadAgainAndABadFileChangesNothing() {
 	require.True(t, procs.Until(procs.Patience, func() bool { return !lets(f.other) }), "%s", f.Logs(20))
 	assert.True(t, lets(f.acme))
 
-	_, errs, status := f.cli(nil, "server", "--data-dir", t.TempDir(), "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--auth-tokens", filepath.Join(f.certs, "ca.crt"))
+	_, errs, status := f.cli(nil, "server", "--data-dir", t.TempDir(), "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0",
+		"--auth-tokens", filepath.Join(f.certs, "ca.crt"))
 	assert.Equal(t, 2, status)
 	assert.Contains(t, errs, "auth-tokens")
 }
@@ -269,12 +293,15 @@ func TestAccess_AServerThatAsksClientsForCertificatesServesNobodyWithout(t *test
 	f.must("certs", "client", "laptop", "--dir", f.certs)
 	file := func(name string) string { return filepath.Join(f.certs, name) }
 	require.NoError(t, os.Chmod(file("node-1.key"), 0o644))
-	s := start(t, t.TempDir(), "--tls-ca", file("ca.crt"), "--tls-cert", file("node-1.crt"), "--tls-key", file("node-1.key"), "--tls-client-auth", "require")
+	s := start(t, t.TempDir(), "--tls-ca", file("ca.crt"), "--tls-cert", file("node-1.crt"), "--tls-key",
+		file("node-1.key"), "--tls-client-auth", "require")
 	warned := "anybody on this machine can read the key " + file("node-1.key")
-	assert.True(t, procs.Until(procs.Patience, func() bool { return strings.Contains(s.logs.String(), warned) }), "whoever starts it is told: %s", s.logs)
+	assert.True(t, procs.Until(procs.Patience, func() bool { return strings.Contains(s.logs.String(), warned) }),
+		"whoever starts it is told: %s", s.logs)
 	address := strings.TrimSuffix(strings.TrimPrefix(s.base, "http://"), "/api/v1/storage")
 	env := []string{"TIERCEL_SERVER=https://" + address, "TIERCEL_TLS_CA=" + file("ca.crt")}
-	stdout, errs, status := f.cli(append(env, "TIERCEL_TLS_CERT="+file("laptop.crt"), "TIERCEL_TLS_KEY="+file("laptop.key")), "workers")
+	stdout, errs, status := f.cli(append(env, "TIERCEL_TLS_CERT="+file("laptop.crt"),
+		"TIERCEL_TLS_KEY="+file("laptop.key")), "workers")
 	assert.Zero(t, status, errs)
 	assert.Contains(t, stdout, "healthy")
 	_, errs, status = f.cli(env, "workers")
@@ -301,7 +328,10 @@ func TestAccess_ALocalClusterUnderTLSIsUsedAsItSays(t *testing.T) {
 		go func() { _, _ = io.Copy(io.Discard, out) }()
 		token, err := os.ReadFile(filepath.Join(dir, "admin.token"))
 		require.NoError(t, err)
-		env := []string{"TIERCEL_SERVER=" + server, "TIERCEL_TLS_CA=" + filepath.Join(dir, "certs", "ca.crt"), "TIERCEL_TOKEN=" + strings.TrimSpace(string(token))}
+		env := []string{
+			"TIERCEL_SERVER=" + server, "TIERCEL_TLS_CA=" + filepath.Join(dir, "certs", "ca.crt"),
+			"TIERCEL_TOKEN=" + strings.TrimSpace(string(token)),
+		}
 		stdout, errs, status := f.cli(env, "workers")
 		assert.Zero(t, status, errs)
 		assert.Contains(t, stdout, "healthy")
@@ -323,7 +353,8 @@ func (f *fortress) managementIsInTheAuditLog() {
 	require.NoError(t, err)
 	for _, line := range []string{
 		`"token":"ops","role":"admin",.*"route":"/api/v1/storage/cluster/scrub",.*"outcome":"done","status":202`,
-		`"token":"prometheus","role":"read-only",.*"route":"/api/v1/storage/cluster/scrub",.*"outcome":"permission_denied","status":403`,
+		`"token":"prometheus","role":"read-only",.*"route":"/api/v1/storage/cluster/scrub",` +
+			`.*"outcome":"permission_denied","status":403`,
 		`"token":"node","route":"reload tokens",.*"outcome":"invalid_argument","detail":".*oops`,
 		`"token":"node","route":"reload certificates",.*"outcome":"done"`,
 	} {
@@ -343,7 +374,9 @@ func (f *fortress) whoWasRefusedIsInTheAuditLog() {
 		Status                                                            int
 	}
 	show := func(args ...string) (lines []line, text string) {
-		text = f.must(append([]string{"audit", "--data-dir", first.Dir(), "--limit", "0", "--output", "json"}, args...)...)
+		text = f.must(append([]string{
+			"audit", "--data-dir", first.Dir(), "--limit", "0", "--output", "json",
+		}, args...)...)
 		var all struct{ Lines []line }
 		require.NoError(t, json.Unmarshal([]byte(text), &all))
 		return all.Lines, text
@@ -353,10 +386,12 @@ func (f *fortress) whoWasRefusedIsInTheAuditLog() {
 	require.Equal(t, 1, status)
 	for name, want := range map[string]func(line) bool{
 		"a token that nobody made, or that was revoked": func(l line) bool {
-			return l.Status == 401 && l.Outcome == "unauthenticated" && l.Token == "" && strings.HasPrefix(l.Remote, "127.0.0.1:")
+			return l.Status == 401 && l.Outcome == "unauthenticated" && l.Token == "" &&
+				strings.HasPrefix(l.Remote, "127.0.0.1:")
 		},
 		"who may only watch and stored a file": func(l line) bool {
-			return l.Status == 403 && l.Token == "prometheus" && l.Method == "PUT" && l.Route == files && l.Outcome == "permission_denied"
+			return l.Status == 403 && l.Token == "prometheus" && l.Method == "PUT" && l.Route == files &&
+				l.Outcome == "permission_denied"
 		},
 		"a tenant that asked for the state of the cluster": func(l line) bool {
 			return l.Status == 403 && l.Token == "trainer" && l.Tenant == "acme" && l.Route == api+"/cluster/status"

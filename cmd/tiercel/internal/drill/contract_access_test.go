@@ -53,14 +53,19 @@ func TestContract_UnderTLSAndTokensEachIsAnsweredAsTheDocumentSays(t *testing.T)
 		{"who watches the cluster", f.watcher, "read-only", ""},
 		{"who runs the cluster", f.admin, "admin", ""},
 	}
-	w := &contract{t: t, c: f.Cluster, base: f.Nodes[0].Server(), via: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS12}}}
+	w := &contract{
+		t: t, c: f.Cluster, base: f.Nodes[0].Server(),
+		via: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS12}},
+	}
 	// Examples are prepared by who may do everything, in the default tenant, and sent by
 	// the least of those who may send them there.
 	w.token = func(o *operation) string {
 		if o == nil || o.aboutATenant() && o.Role != "read-only" {
 			return f.admin
 		}
-		i := slices.IndexFunc(callers, func(b bearer) bool { return o.refusedWith(b) == 0 && (b.tenant == "" || !o.aboutATenant()) })
+		i := slices.IndexFunc(callers, func(b bearer) bool {
+			return o.refusedWith(b) == 0 && (b.tenant == "" || !o.aboutATenant())
+		})
 		return callers[i].token
 	}
 	operations := w.read()
@@ -86,7 +91,8 @@ func (w *contract) refuse(operations []*operation, callers []bearer) {
 				w.hold(req, resp, body)
 				seen[want]++
 				if want == http.StatusUnauthorized {
-					assert.Equal(t, b.token != "", strings.Contains(resp.Header.Get("WWW-Authenticate"), "invalid_token"))
+					assert.Equal(t, b.token != "",
+						strings.Contains(resp.Header.Get("WWW-Authenticate"), "invalid_token"))
 				}
 				valid, _ := w.validator.ValidateHttpRequest(req)
 				assert.Equal(t, b.token != "", valid, "the document wants a token with this request")

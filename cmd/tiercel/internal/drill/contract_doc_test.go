@@ -51,11 +51,15 @@ type operation struct {
 var maps = []string{
 	"$.body.error.details.*", "$.body.candidates[*].terms.*", "$.body.capacity.by_disk_type.*", "$.body.features.*",
 	"$.body.replication.debt_bytes.*", "$.body.points[*].debt_bytes.*",
-	"$.body.openapi", "$.body.info", "$.body.tags", "$.body.servers", "$.body.paths", "$.body.components", "$.body.security",
+	"$.body.openapi", "$.body.info", "$.body.tags", "$.body.servers", "$.body.paths", "$.body.components",
+	"$.body.security",
 }
 
 // everywhere are headers that any answer may have.
-var everywhere = []string{"Server", "X-Request-Id", "X-Content-Type-Options", "Content-Security-Policy", "X-Storage-Consistency", "Vary", "Cache-Control"}
+var everywhere = []string{
+	"Server", "X-Request-Id", "X-Content-Type-Options", "Content-Security-Policy", "X-Storage-Consistency", "Vary",
+	"Cache-Control",
+}
 
 // readContract prepares the validator of the document that a node serves.
 func readContract(t *testing.T, text []byte) ([]*operation, validator.Validator) {

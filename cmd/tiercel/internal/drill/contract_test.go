@@ -46,7 +46,8 @@ const (
 // prepare makes what the example of an operation needs, each time before it is sent,
 // and returns pairs of what is written in the document and what is meant here.
 var prepare = map[string]func(*contract) []string{
-	"getFile": (*contract).file, "headFile": (*contract).file, "deleteFile": (*contract).file, "copyFile": (*contract).file, "retierFiles": (*contract).file,
+	"getFile": (*contract).file, "headFile": (*contract).file, "deleteFile": (*contract).file,
+	"copyFile": (*contract).file, "retierFiles": (*contract).file,
 	"moveFile": func(w *contract) []string {
 		w.do("DELETE", "/files/models/renamed.bin", "") // of the time before
 		return w.file()
@@ -295,5 +296,6 @@ func (w *contract) record(o *operation, resp *http.Response, body []byte) {
 	if dir == "" || !strings.HasPrefix(resp.Header.Get("Content-Type"), "application/json") {
 		return
 	}
-	require.NoError(w.t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.json", o.OperationID, resp.StatusCode)), body, 0o644))
+	require.NoError(w.t,
+		os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.json", o.OperationID, resp.StatusCode)), body, 0o644))
 }

@@ -32,7 +32,10 @@ func startEtcd(t *testing.T) *etcd {
 	}
 	ports, err := procs.FreePorts(2)
 	require.NoError(t, err)
-	e := &etcd{t: t, program: program, dir: t.TempDir(), client: fmt.Sprintf("127.0.0.1:%d", ports[0]), peers: fmt.Sprintf("http://127.0.0.1:%d", ports[1])}
+	e := &etcd{
+		t: t, program: program, dir: t.TempDir(), client: fmt.Sprintf("127.0.0.1:%d", ports[0]),
+		peers: fmt.Sprintf("http://127.0.0.1:%d", ports[1]),
+	}
 	t.Cleanup(e.kill)
 	e.start()
 	return e
@@ -42,7 +45,8 @@ func (e *etcd) start() {
 	e.t.Helper()
 	url := "http://" + e.client
 	e.cmd = exec.Command(e.program, "--data-dir", e.dir, "--listen-client-urls", url, "--advertise-client-urls", url,
-		"--listen-peer-urls", e.peers, "--initial-advertise-peer-urls", e.peers, "--initial-cluster", "default="+e.peers)
+		"--listen-peer-urls", e.peers,
+		"--initial-advertise-peer-urls", e.peers, "--initial-cluster", "default="+e.peers)
 	require.NoError(e.t, e.cmd.Start())
 	require.True(e.t, procs.Until(procs.Patience, func() bool {
 		resp, err := http.Get(url + "/health")
@@ -68,7 +72,10 @@ func TestDiscovery_NodesFindEachOtherThroughEtcdAndDoNotNeedItAfterwards(t *test
 	}
 	c, err := procs.Start(procs.Options{
 		Binary: build(t), Dir: t.TempDir(), Nodes: 3, Unjoined: true,
-		Args:    []string{"--heartbeat-interval", "500ms", "--discovery", "etcd", "--discovery-address", e.client, "--discovery-name", "ml"},
+		Args: []string{
+			"--heartbeat-interval", "500ms", "--discovery", "etcd", "--discovery-address", e.client,
+			"--discovery-name", "ml",
+		},
 		Founder: []string{"--found"},
 	})
 	require.NoError(t, err)

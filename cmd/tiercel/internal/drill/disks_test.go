@@ -109,7 +109,8 @@ func eachRole(t *testing.T, do func(t *testing.T, number int)) {
 func goesOn(t *testing.T, load *procs.Load) {
 	t.Helper()
 	before := load.Acknowledged.Load()
-	assert.True(t, procs.Until(procs.Patience, func() bool { return load.Acknowledged.Load() > before+100 }), "the cluster goes on")
+	assert.True(t, procs.Until(procs.Patience, func() bool { return load.Acknowledged.Load() > before+100 }),
+		"the cluster goes on")
 }
 
 func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
@@ -126,7 +127,8 @@ func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 			require.NoError(t, err, "%s", cluster.Logs(40))
 			before := load.Acknowledged.Load()
 			load.For(8 * time.Second)
-			t.Logf("first write acknowledged after %v, %d more in 8 s; slowest request %v: %s", took, load.Acknowledged.Load()-before, load.Slowest(), load.SlowestWhat())
+			t.Logf("first write acknowledged after %v, %d more in 8 s; slowest request %v: %s", took,
+				load.Acknowledged.Load()-before, load.Slowest(), load.SlowestWhat())
 			goesOn(t, load)
 		})
 		for _, n := range cluster.Nodes {
@@ -138,7 +140,8 @@ func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		require.NoError(t, cluster.WaitFormed(procs.Patience), "%s", cluster.Logs(40))
 		load.For(time.Second)
 		settled(t, cluster, load)
-		t.Logf("%d acknowledged writes, none lost or failed; slowest request %v: %s", load.Acknowledged.Load(), load.Slowest(), load.SlowestWhat())
+		t.Logf("%d acknowledged writes, none lost or failed; slowest request %v: %s", load.Acknowledged.Load(),
+			load.Slowest(), load.SlowestWhat())
 	})
 }
 
@@ -163,7 +166,9 @@ func stoppable(t *testing.T, dir string, n int) (stop, resume func()) {
 		return bytes.Contains(text, []byte(at+" fuse"))
 	}
 	require.True(t, procs.Until(procs.Patience, there), "the file system was not mounted")
-	return func() { require.NoError(t, cmd.Process.Signal(syscall.SIGSTOP)) }, func() { require.NoError(t, cmd.Process.Signal(syscall.SIGCONT)) }
+	return func() { require.NoError(t, cmd.Process.Signal(syscall.SIGSTOP)) }, func() {
+		require.NoError(t, cmd.Process.Signal(syscall.SIGCONT))
+	}
 }
 
 func TestDisk_WhatLiesOnOneThatAnswersNothingIsReadElsewhere(t *testing.T) {
@@ -232,7 +237,8 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		require.NoError(t, cluster.WaitFormed(procs.Patience), "%s", cluster.Logs(40))
 		load.For(time.Second)
 		settled(t, cluster, load)
-		t.Logf("%d acknowledged writes, none lost or failed; slowest request %v: %s", load.Acknowledged.Load(), load.Slowest(), load.SlowestWhat())
+		t.Logf("%d acknowledged writes, none lost or failed; slowest request %v: %s", load.Acknowledged.Load(),
+			load.Slowest(), load.SlowestWhat())
 	})
 }
 
@@ -257,7 +263,8 @@ func TestDisk_OneThatIsFullIsNoYesAndTheClusterGoesOn(t *testing.T) {
 	load.For(5 * time.Second)
 	goesOn(t, load)
 	for i := range files {
-		require.NoError(t, cluster.Do(cluster.Nodes[i%4], http.MethodDelete, fmt.Sprintf("/files/models/full-%d", i), nil, "", nil))
+		require.NoError(t,
+			cluster.Do(cluster.Nodes[i%4], http.MethodDelete, fmt.Sprintf("/files/models/full-%d", i), nil, "", nil))
 	}
 	require.NoError(t, os.Remove(other.Name()))
 	for _, n := range cluster.Nodes {
@@ -267,7 +274,10 @@ func TestDisk_OneThatIsFullIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		}
 	}
 	require.NoError(t, cluster.WaitFormed(procs.Patience), "%s", cluster.Logs(40))
-	require.True(t, procs.Until(procs.Patience, func() bool { w := h.worker(cluster.Nodes[2]); return w.Free > w.Total/2 }), "%+v", h.worker(cluster.Nodes[2]))
+	require.True(t, procs.Until(procs.Patience, func() bool {
+		w := h.worker(cluster.Nodes[2])
+		return w.Free > w.Total/2
+	}), "%+v", h.worker(cluster.Nodes[2]))
 	settled(t, cluster, load)
 }
 

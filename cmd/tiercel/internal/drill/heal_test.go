@@ -39,16 +39,19 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	victim.Kill()
 	h.until("a repair", procs.Patience, func() bool {
 		state := h.worker(victim).State
-		return (state == "unreachable" || state == "decommissioned") && slices.ContainsFunc(h.jobs("repair"), func(j jobView) bool { return j.Subject == id })
+		return (state == "unreachable" || state == "decommissioned") &&
+			slices.ContainsFunc(h.jobs("repair"), func(j jobView) bool { return j.Subject == id })
 	})
 	// What had its only copy there waits for it; everything else gets a new home.
 	h.until("the end of the repair and the evacuation", 3*time.Minute, func() bool {
 		w := h.worker(victim)
-		return w.State == "decommissioned" && !slices.ContainsFunc(w.VolumeList, func(v volumeView) bool { return v.Tier != 3 })
+		return w.State == "decommissioned" &&
+			!slices.ContainsFunc(w.VolumeList, func(v volumeView) bool { return v.Tier != 3 })
 	})
 	for _, j := range append(h.jobs("repair"), h.jobs("evacuation")...) {
 		if took := j.EndedAt.Sub(j.CreatedAt).Seconds(); took > 0 {
-			t.Logf("%s of %s: %d MiB in %.1f s, %.0f MB/s", j.Kind, j.Subject, j.Progress.Done/mib, took, float64(j.Progress.Done)/1e6/took)
+			t.Logf("%s of %s: %d MiB in %.1f s, %.0f MB/s", j.Kind, j.Subject, j.Progress.Done/mib, took,
+				float64(j.Progress.Done)/1e6/took)
 		}
 	}
 	// It comes back: nothing is copied for that.
@@ -65,22 +68,28 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	require.NoError(t, late.WaitReady(procs.Patience))
 	const limit = 20 * mib
 	var job jobView
-	require.NoError(t, h.c.Do(h.via, http.MethodPost, "/cluster/rebalance", http.Header{"Content-Type": {"application/json"}}, fmt.Sprintf(`{"bandwidth_limit_bytes_per_second":%d}`, limit), &job))
+	require.NoError(t, h.c.Do(h.via, http.MethodPost, "/cluster/rebalance",
+		http.Header{"Content-Type": {"application/json"}},
+		fmt.Sprintf(`{"bandwidth_limit_bytes_per_second":%d}`, limit), &job))
 	h.until("the end of the rebalance", 5*time.Minute, h.quiet)
 	for _, j := range h.jobs("rebalance") {
 		took := j.EndedAt.Sub(j.CreatedAt).Seconds()
-		t.Logf("rebalance: %d MiB in %.1f s, %.1f MB/s, limit %.1f MB/s", j.Progress.Done/mib, took, float64(j.Progress.Done)/1e6/took, limit/1e6)
+		t.Logf("rebalance: %d MiB in %.1f s, %.1f MB/s, limit %.1f MB/s", j.Progress.Done/mib, took,
+			float64(j.Progress.Done)/1e6/took, limit/1e6)
 		assert.LessOrEqual(t, float64(j.Progress.Done), limit*(took+1))
 		assert.NotZero(t, j.Progress.Done)
 	}
 	// Two are empty: the newcomer, and the one that has come back after its evacuation.
-	assert.NotEmpty(t, append(h.worker(late).VolumeList, h.worker(victim).VolumeList...), "the empty workers got their share")
+	assert.NotEmpty(t, append(h.worker(late).VolumeList, h.worker(victim).VolumeList...),
+		"the empty workers got their share")
 	h.readAll(h.via, nil)
 
 	// A worker is drained and leaves.
 	leaver := h.worker(victim)
 	require.NoError(t, h.c.Do(h.via, http.MethodPost, "/cluster/workers/"+leaver.ID+"/drain", nil, "", nil))
-	h.until("the end of the drain", 5*time.Minute, func() bool { return len(h.worker(victim).VolumeList) == 0 && h.quiet() })
+	h.until("the end of the drain", 5*time.Minute, func() bool {
+		return len(h.worker(victim).VolumeList) == 0 && h.quiet()
+	})
 	require.NoError(t, h.c.Do(h.via, http.MethodDelete, "/cluster/workers/"+leaver.ID, nil, "", nil))
 	h.until("its end", procs.Patience, func() bool { return !victim.Running() })
 	h.readAll(h.via, nil)
@@ -90,14 +99,17 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	if dir := os.Getenv("DRILL_KEEP_LOGS"); dir != "" {
 		require.NoError(t, os.WriteFile(dir, []byte(h.c.Logs(3000)), 0o644))
 	}
-	t.Logf("%d writes were acknowledged meanwhile; slowest request %v (%s)", load.Acknowledged.Load(), load.Slowest(), load.SlowestWhat())
+	t.Logf("%d writes were acknowledged meanwhile; slowest request %v (%s)", load.Acknowledged.Load(), load.Slowest(),
+		load.SlowestWhat())
 }
 
 func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 	h := startHealing(t)
-	h.configure(`{"rebalance":{"automatic":false},"compaction":{"dead_share":0,"merge_below_bytes":0}}`) // the copies stay where they are
+	// the copies stay where they are
+	h.configure(`{"rebalance":{"automatic":false},"compaction":{"dead_share":0,"merge_below_bytes":0}}`)
 	h.fill(16)
-	h.until("every copy to be there", procs.Patience, h.quiet) // the only whole copy of a volume must not be the one that is spoilt
+	// the only whole copy of a volume must not be the one that is spoilt
+	h.until("every copy to be there", procs.Patience, h.quiet)
 	load := procs.StartLoad(h.c, 3, uint64(time.Now().UnixNano()))
 	load.For(time.Second)
 	flipped, open := map[string]lie{}, 0
@@ -108,7 +120,8 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 			if base := filepath.Base(name); flipped[base].name == "" { // one copy of a volume, never all
 				if f := flipByte(t, n, name); f.name != "" {
 					flipped[base] = f
-					if slices.ContainsFunc(h.worker(n).VolumeList, func(v volumeView) bool { return fmt.Sprint(v.ID)+".vol" == base && v.State == "open" }) {
+					if slices.ContainsFunc(h.worker(n).VolumeList,
+						func(v volumeView) bool { return fmt.Sprint(v.ID)+".vol" == base && v.State == "open" }) {
 						open++
 					}
 				}
@@ -117,7 +130,8 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 	}
 	require.NotEmpty(t, flipped)
 	h.readAll(h.via, nil)
-	require.NoError(t, h.c.Do(h.via, http.MethodPost, "/cluster/scrub", http.Header{"Content-Type": {"application/json"}}, "", nil))
+	require.NoError(t,
+		h.c.Do(h.via, http.MethodPost, "/cluster/scrub", http.Header{"Content-Type": {"application/json"}}, "", nil))
 	h.until("the scrub and the repairs", 3*time.Minute, h.quiet)
 	h.readAll(h.via, nil)
 	var mended []string
@@ -139,7 +153,8 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 		return true
 	})
 	assert.NotEmpty(t, mended)
-	t.Logf("%d volumes had a wrong byte in one copy, %d of them while they took appends; all are as they were: %d there, the others moved",
+	t.Logf("%d volumes had a wrong byte in one copy, %d of them while they took appends; all are as they were: "+
+		"%d there, the others moved",
 		len(flipped), open, len(mended))
 	load.Stop()
 	require.Empty(t, load.Failures())
@@ -178,7 +193,8 @@ func (h *healing) flipTheOnlyCopy(path string) {
 	require.NoError(h.t, errors.Join(err, file.Close()))
 
 	require.Equal(h.t, []string{path}, h.unreadable())
-	require.NoError(h.t, h.c.Do(h.via, http.MethodPost, "/cluster/scrub", http.Header{"Content-Type": {"application/json"}}, "", nil))
+	require.NoError(h.t,
+		h.c.Do(h.via, http.MethodPost, "/cluster/scrub", http.Header{"Content-Type": {"application/json"}}, "", nil))
 	h.until("the rest of the volume to be moved", 3*time.Minute, func() bool {
 		return slices.ContainsFunc(h.jobs("compaction"), func(j jobView) bool {
 			return j.State == "running" && slices.ContainsFunc(j.Blockers, func(why string) bool {

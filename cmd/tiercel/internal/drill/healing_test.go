@@ -68,9 +68,12 @@ const mib = 1 << 20
 func startHealing(t *testing.T) *healing {
 	t.Helper()
 	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 6, Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info"},
+		Binary: build(t), Dir: t.TempDir(), Nodes: 6,
+		Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info"},
 		ArgsOf: func(n int) []string {
-			return []string{"--capacity", []string{"3GiB", "4GiB", "6GiB"}[n%3], "--disk-type", []string{"ssd", "hdd"}[n/4]}
+			return []string{
+				"--capacity", []string{"3GiB", "4GiB", "6GiB"}[n%3], "--disk-type", []string{"ssd", "hdd"}[n/4],
+			}
 		},
 	})
 	require.NoError(t, err)
@@ -200,7 +203,9 @@ func (h *healing) configure(patch string) {
 	h.t.Helper()
 	var now struct{ Version uint64 }
 	require.NoError(h.t, h.c.Soon(h.via, "/cluster/config", &now))
-	require.NoError(h.t, h.c.Do(h.via, http.MethodPut, "/cluster/config", http.Header{"If-Match": {fmt.Sprint(now.Version)}, "Content-Type": {"application/json"}}, patch, nil))
+	require.NoError(h.t, h.c.Do(h.via, http.MethodPut, "/cluster/config", http.Header{
+		"If-Match": {fmt.Sprint(now.Version)}, "Content-Type": {"application/json"},
+	}, patch, nil))
 }
 
 // victim is a node that is neither asked nor master.

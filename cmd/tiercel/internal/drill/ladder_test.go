@@ -32,7 +32,8 @@ func newLadder(t *testing.T) *ladder {
 	own := filepath.Join(t.TempDir(), "own.txt")
 	require.NoError(t, procs.IssueLicense(build(t), "enterprise", own))
 	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 1, License: procs.Unlicensed, Args: []string{"--heartbeat-interval", "1s", "--log-level", "info"},
+		Binary: build(t), Dir: t.TempDir(), Nodes: 1, License: procs.Unlicensed,
+		Args: []string{"--heartbeat-interval", "1s", "--log-level", "info"},
 		ArgsOf: func(n int) []string {
 			args := []string{"--dc", "east", "--disk-type", "ssd"}
 			if west[n] {

@@ -35,7 +35,8 @@ func (l *ladder) check(r rung) {
 	assert.Contains(l.t, l.must("license", "show"), "of "+r.workers)
 	assert.Contains(l.t, l.must("status"), "license    "+r.level)
 	dir := "/" + r.level
-	l.tries(r.sync, "synchronous replication (tier 1)", "professional", "put", "-q", "--tier", "1", l.local, dir+"/asked-1")
+	l.tries(r.sync,
+		"synchronous replication (tier 1)", "professional", "put", "-q", "--tier", "1", l.local, dir+"/asked-1")
 	l.tries(r.async, "tiered replication", "standard", "put", "-q", "--tier", "2", l.local, dir+"/asked-2")
 	l.tries(true, "", "", "put", "-q", "--tier", "3", l.local, dir+"/asked-3")
 	l.tries(true, "", "", "put", "-q", l.local, "/models"+dir)
@@ -45,7 +46,8 @@ func (l *ladder) check(r rung) {
 	}
 	l.tries(r.balance, "auto rebalancing", "enterprise", "rebalance", "--dry-run")
 	l.tries(r.balance, "auto rebalancing", "enterprise", "rebalance")
-	l.tries(r.balance, "auto rebalancing", "enterprise", "config", "set", "rebalance.automatic=true") // as it is by default
+	// as it is by default
+	l.tries(r.balance, "auto rebalancing", "enterprise", "config", "set", "rebalance.automatic=true")
 	l.must("config", "set", "rebalance.spread=0.1")
 	assert.Equal(l.t, r.balance, !strings.Contains(l.must("config", "show"), "no effect"))
 	l.tries(r.level != "free", "per-tenant quotas", "standard", "quota", "set", "somebody", "1GiB")
@@ -69,7 +71,8 @@ func (l *ladder) copies(path string, wanted int, limited bool) {
 	ok := procs.Until(procs.Patience, func() bool {
 		var receipt struct{ Tier json.RawMessage }
 		tier.Limited = ""
-		if l.c.Do(l.c.Nodes[0], "PUT", "/files"+path, nil, "content", &receipt) != nil || json.Unmarshal(receipt.Tier, &tier) != nil {
+		if l.c.Do(l.c.Nodes[0], "PUT", "/files"+path, nil, "content", &receipt) != nil ||
+			json.Unmarshal(receipt.Tier, &tier) != nil {
 			return false
 		}
 		return tier.Durable == wanted && (tier.Limited == "license") == limited
@@ -80,7 +83,8 @@ func (l *ladder) copies(path string, wanted int, limited bool) {
 func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	l := newLadder(t)
 	l.check(rung{level: "free", workers: "1"})
-	second := l.refused("storage clustering", "the licence level free of this cluster (there is no licence) allows 1 data worker, and the cluster has 1; the level standard allows more")
+	second := l.refused("storage clustering", "the licence level free of this cluster (there is no licence) allows 1 "+
+		"data worker, and the cluster has 1; the level standard allows more")
 
 	l.install("--level", "standard")
 	l.joins(second)
@@ -88,7 +92,8 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	l.copies("/models/standard", 1, true)
 	l.copies("/sessions/standard", 1, false) // of two: the follower catches up
 	l.tries(false, "master failover", "professional", "master", "promote", l.followers(1)[0])
-	third := l.refused("data workers", "allows 2 data workers, and the cluster has 2; the level professional allows more")
+	third := l.refused("data workers",
+		"allows 2 data workers, and the cluster has 2; the level professional allows more")
 	assert.Equal(t, 1, l.roles(), "one votes and one stands by")
 	l.noFailover(second)
 
@@ -100,12 +105,14 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	assert.Contains(t, l.must("license", "show"), "cluster      "+status.Cluster+", the only one that may use it")
 	l.joins(third)
 	l.joins(nil)
-	fifth := l.refused("the node is in datacenter west and the cluster in east", "cross-datacenter replication", "enterprise")
+	fifth := l.refused("the node is in datacenter west and the cluster in east",
+		"cross-datacenter replication", "enterprise")
 	l.joins(nil)
 	l.check(rung{level: "professional", workers: "5", async: true, sync: true, disks: true})
 	l.copies("/models/professional", 3, false)
 	assert.True(t, procs.Until(procs.Patience, func() bool { return l.roles() == 5 }), "five vote: %d", l.roles())
-	l.refused("allows 5 data workers, and the cluster has 5; the level enterprise allows more", "(enterprise) allows it, but a node installs its licence only once it is in the cluster",
+	l.refused("allows 5 data workers, and the cluster has 5; the level enterprise allows more",
+		"(enterprise) allows it, but a node installs its licence only once it is in the cluster",
 		"own.txt --server http://HOST:PORT")
 	l.failsOver(second, 5)
 	l.lands()
@@ -119,12 +126,16 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	l.check(rung{level: "enterprise", workers: "unlimited", async: true, sync: true, disks: true, balance: true})
 
 	l.install("--level", "free")
-	assert.True(t, procs.Until(procs.Patience, func() bool { return len(l.diskTerms()) == 1 }), "all disks are alike to placement where they are not licensed")
+	assert.True(t, procs.Until(procs.Patience, func() bool { return len(l.diskTerms()) == 1 }),
+		"all disks are alike to placement where they are not licensed")
 	l.goesOn("downgrade", 6)
 	l.installEnding()
-	require.True(t, procs.Until(procs.Patience, func() bool { return strings.Contains(l.must("license", "show"), "state        expired") }))
+	require.True(t, procs.Until(procs.Patience, func() bool {
+		return strings.Contains(l.must("license", "show"), "state        expired")
+	}))
 	assert.Contains(t, l.must("status"), "expired on")
-	assert.Contains(t, l.must("status"), "the cluster has 6 data workers and the licence level free allows 1: they stay")
+	assert.Contains(t, l.must("status"),
+		"the cluster has 6 data workers and the licence level free allows 1: they stay")
 	l.goesOn("expiry", 6)
 	l.repairs("/models/professional")
 }
@@ -138,7 +149,8 @@ func (l *ladder) noFailover(other *procs.Node) {
 		return s
 	}
 	require.True(l.t, procs.Until(procs.Patience, func() bool { return state().State == "no_master" }))
-	assert.False(l.t, procs.Until(5*time.Second, func() bool { return state().State == "healthy" }), "nobody takes over by itself")
+	assert.False(l.t, procs.Until(5*time.Second, func() bool { return state().State == "healthy" }),
+		"nobody takes over by itself")
 	require.NoError(l.t, l.c.Nodes[0].Start())
 	require.NoError(l.t, l.c.Nodes[0].WaitReady(procs.Patience))
 }
@@ -182,7 +194,8 @@ func (l *ladder) staysIn(n *procs.Node) {
 // goesOn does what no licence is ever in the way of.
 func (l *ladder) goesOn(when string, workers int) {
 	l.t.Helper()
-	l.tries(false, "synchronous replication (tier 1)", "professional", "put", "-q", "--tier", "1", l.local, "/"+when+"/asked-1")
+	l.tries(false,
+		"synchronous replication (tier 1)", "professional", "put", "-q", "--tier", "1", l.local, "/"+when+"/asked-1")
 	l.must("put", "-q", l.local, "/models/"+when)
 	assert.Equal(l.t, "content", l.must("get", "-q", "/models/professional", "-"))
 	l.must("cp", "/professional/asked-1", "/models/copy-"+when)
@@ -197,7 +210,8 @@ func (l *ladder) goesOn(when string, workers int) {
 		require.NoError(l.t, l.c.Soon(l.c.Nodes[0], "/cluster/workers/"+id, &w))
 		return w.Volumes
 	}
-	require.True(l.t, procs.Until(procs.Patience, func() bool { return len(held(ids[0])) == 0 }), "it is drained to its end")
+	require.True(l.t, procs.Until(procs.Patience, func() bool { return len(held(ids[0])) == 0 }),
+		"it is drained to its end")
 	l.must("drain", ids[0], "--cancel")
 	l.must("scrub")
 	l.must("backup", filepath.Join(l.t.TempDir(), "backup"))
@@ -215,19 +229,23 @@ func TestLicense_AFileThatIsNoLicenceIsToldAtTheStartAndOneThatHasEndedIsNot(t *
 		return name
 	}
 	good := issue("--level", "standard", "--valid-for", "1s")
-	status, log := run(t, "--data-dir", t.TempDir(), "--license", file(strings.Replace(good, "level: standard", "level: enterprise", 1)))
+	status, log := run(t, "--data-dir", t.TempDir(), "--license",
+		file(strings.Replace(good, "level: standard", "level: enterprise", 1)))
 	assert.Equal(t, 2, status)
 	assert.Contains(t, log, "changed after it was signed")
 	status, log = run(t, "--data-dir", t.TempDir(), "--license", filepath.Join(t.TempDir(), "none"))
 	assert.Equal(t, 2, status)
 	assert.Contains(t, log, "cannot be read")
 
-	require.True(t, procs.Until(procs.Patience, func() bool { return exec.Command(build(t), "license", "verify", file(good)).Run() != nil }))
+	require.True(t, procs.Until(procs.Patience, func() bool {
+		return exec.Command(build(t), "license", "verify", file(good)).Run() != nil
+	}))
 	dir := t.TempDir()
 	level := func(license, want string) {
 		s := start(t, dir, "--license", file(license))
 		assert.True(t, procs.Until(procs.Patience, func() bool {
-			out, _ := exec.Command(build(t), "license", "show", "--server", strings.TrimSuffix(s.base, "/api/v1/storage")).Output()
+			out, _ := exec.Command(build(t), "license", "show", "--server",
+				strings.TrimSuffix(s.base, "/api/v1/storage")).Output()
 			return strings.Contains(string(out), "level        "+want)
 		}), "%s; %s", want, s.logs.String())
 		s.kill()

@@ -84,7 +84,8 @@ func (l *ladder) replicas(path string, durably bool) (ids []string) {
 // land there.
 func (l *ladder) lands() {
 	l.t.Helper()
-	require.True(l.t, procs.Until(procs.Patience, func() bool { return len(l.diskTerms()) == 2 }), "hard disks count for more than others")
+	require.True(l.t, procs.Until(procs.Patience, func() bool { return len(l.diskTerms()) == 2 }),
+		"hard disks count for more than others")
 	nodes, drained := l.workers(), map[string]bool{}
 	require.True(l.t, procs.Until(procs.Patience, func() bool {
 		open, elsewhere := l.explain().Open, 0
@@ -197,13 +198,17 @@ func TestLicense_DisksAreEvenedOutByThemselvesAtEnterpriseAndNotBelow(t *testing
 	require.NoError(t, empty.WaitReady(procs.Patience))
 	h.until("the report of the empty disk", procs.Patience, func() bool { return h.worker(empty).Total > 0 })
 	// Disks are compared every three seconds.
-	assert.False(t, procs.Until(6*time.Second, func() bool { return len(h.jobs("rebalance")) > 0 }), "nothing begins by itself at professional")
+	assert.False(t, procs.Until(6*time.Second, func() bool { return len(h.jobs("rebalance")) > 0 }),
+		"nothing begins by itself at professional")
 	assert.Zero(t, sealed(empty))
-	assert.Contains(t, l.must("config", "show"), "no effect: auto rebalancing needs the licence level enterprise, and this cluster has professional")
+	assert.Contains(t, l.must("config", "show"),
+		"no effect: auto rebalancing needs the licence level enterprise, and this cluster has professional")
 
 	l.install("--level", "enterprise")
 	h.until("a rebalance that begins by itself and ends", procs.Patience, func() bool {
-		return slices.ContainsFunc(h.jobs("rebalance"), func(j jobView) bool { return j.State == "done" }) && sealed(empty) > 0
+		return slices.ContainsFunc(h.jobs("rebalance"), func(j jobView) bool {
+			return j.State == "done"
+		}) && sealed(empty) > 0
 	})
 	for _, j := range h.jobs("rebalance") {
 		assert.True(t, strings.Contains(j.Cause, "% full"), "nobody has asked: %s", j.Cause)

@@ -31,7 +31,8 @@ func newSite(t *testing.T, args ...string) *site {
 		servers = append(servers, n.Server())
 	}
 	conn, err := goclient.New(goclient.Options{
-		Server: strings.Join(servers, ","), Token: f.admin, Authorities: f.roots, Tenant: "acme", Timeout: procs.Patience,
+		Server: strings.Join(servers, ","), Token: f.admin, Authorities: f.roots, Tenant: "acme",
+		Timeout: procs.Patience,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() {

@@ -55,7 +55,8 @@ func TestLink_TwoSitesStayEqualThroughCrashesACutAndTheLossOfOne(t *testing.T) {
 	} {
 		began := time.Now()
 		step.run()
-		t.Logf("%s: %v; %d MiB have crossed the line", step.name, time.Since(began).Round(time.Millisecond), d.line.Bytes()>>20)
+		t.Logf("%s: %v; %d MiB have crossed the line", step.name, time.Since(began).Round(time.Millisecond),
+			d.line.Bytes()>>20)
 	}
 }
 
@@ -89,7 +90,8 @@ func (d *twoSites) setUp() {
 	t.Cleanup(d.line.Close)
 	endpoints := strings.Join(d.line.Servers, ",")
 	token := west.must("token", "create", "--file", west.tokens, "--name", "east", "--role", "link", "--tenant", "acme")
-	text := fmt.Appendf(nil, "secrets: [{name: west, token: %s, ca: %s/ca.crt, endpoints: [%s]}]", token, west.certs, endpoints)
+	text := fmt.Appendf(nil,
+		"secrets: [{name: west, token: %s, ca: %s/ca.crt, endpoints: [%s]}]", token, west.certs, endpoints)
 	require.NoError(t, os.WriteFile(d.secrets, text, 0o600))
 	for i := range west.Nodes {
 		west.Nodes[i].Hangup()
@@ -118,7 +120,8 @@ func (d *twoSites) writeWhileNodesCrash() {
 func (d *twoSites) parts(n int) []api.File {
 	var list api.Listing
 	require.True(d.t, procs.Until(procs.Patience, func() bool {
-		err := d.west.Do(d.west.Nodes[0], "GET", "/files?prefix="+model.PartsDir, http.Header{"X-Tenant-ID": {"acme"}}, "", &list)
+		err := d.west.Do(d.west.Nodes[0], "GET", "/files?prefix="+model.PartsDir,
+			http.Header{"X-Tenant-ID": {"acme"}}, "", &list)
 		return err == nil && len(list.Files) >= n && strings.HasSuffix(list.Files[0].Path, "-000000000000")
 	}), "west does not get %d parts", n)
 	return list.Files
@@ -186,7 +189,8 @@ func (d *twoSites) loseEastAndFailBack() {
 		require.NoError(t, n.Start())
 	}
 	east.formed()
-	assert.True(t, east.await("target", "in_sync").PromotedUntil.Time().Before(unsent), "west claims a change that it lacked")
+	assert.True(t, east.await("target", "in_sync").PromotedUntil.Time().Before(unsent),
+		"west claims a change that it lacked")
 	assert.ErrorContains(t, east.put("/models/refused", seeded{}), "read-only")
 	kept, err := east.conn.LinkFiles(t.Context(), "dr", "", "")
 	require.NoError(t, err)
@@ -216,7 +220,9 @@ func (d *twoSites) replaceEast() {
 }
 
 func TestLink_WithoutTheLicenceTheOtherClusterIsNotContacted(t *testing.T) {
-	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("it was contacted") }))
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("it was contacted")
+	}))
 	defer other.Close()
 	s := startUnlicensed(t, t.TempDir())
 	for _, path := range []string{"/cluster/links", "/cluster/links?dry_run=true"} {

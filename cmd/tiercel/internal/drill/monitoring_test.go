@@ -173,7 +173,8 @@ func TestMonitoring_PanelsAndAlertsFollowAClusterThatIsHurt(t *testing.T) {
 	p.await("count(tiercel_cluster_files) == 1", "tiercel_cluster_files > 0 and tiercel_node_is_master == 1",
 		"tiercel_log_commit_index > 0", "tiercel_log_applied_index > 0", "go_goroutines", firing("QuotaNearlyUsed"),
 		`tiercel_certificate_remaining_seconds{certificate="authority"} > 0`,
-		"absent("+firing("NoMaster|.*NodesDown|NodeDown|NodeCutOff|MasterNotScraped|ContentLost|CertificateExpires")+")")
+		"absent("+
+			firing("NoMaster|.*NodesDown|NodeDown|NodeCutOff|MasterNotScraped|ContentLost|CertificateExpires")+")")
 	p.accepts(all)
 
 	t.Log("the master is killed")
@@ -188,7 +189,8 @@ func TestMonitoring_PanelsAndAlertsFollowAClusterThatIsHurt(t *testing.T) {
 	t.Log("the new master loses its quorum")
 	second := masterOf(t, f.Cluster)
 	f.Nodes[slices.IndexFunc(f.Nodes, func(n *procs.Node) bool { return n != first && n != second })].Kill()
-	p.await(firing("NoMaster"), `max(tiercel_node_is_master) == 0 and absent({__name__=~"tiercel_(cluster|tenant)_.*"})`)
+	p.await(firing("NoMaster"),
+		`max(tiercel_node_is_master) == 0 and absent({__name__=~"tiercel_(cluster|tenant)_.*"})`)
 	p.accepts(all)
 
 	second.Kill()

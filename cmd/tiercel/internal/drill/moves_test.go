@@ -22,7 +22,9 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 	}
 	for _, ip := range ips {
 		t.Run(ip, func(t *testing.T) {
-			c, err := procs.Start(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 3, IP: ip, Args: []string{"--heartbeat-interval", "500ms"}})
+			c, err := procs.Start(procs.Options{
+				Binary: build(t), Dir: t.TempDir(), Nodes: 3, IP: ip, Args: []string{"--heartbeat-interval", "500ms"},
+			})
 			require.NoError(t, err)
 			t.Cleanup(c.Kill)
 			l := procs.StartLoad(c, 4, 1)
@@ -34,7 +36,8 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 				}
 				require.NoError(t, c.WaitFormed(procs.Patience), "%s: %s", what, c.Logs(40))
 				before := l.Acknowledged.Load()
-				require.True(t, procs.Until(procs.Patience, func() bool { return l.Acknowledged.Load() > before+50 }), "%s: writes go on", what)
+				require.True(t, procs.Until(procs.Patience, func() bool { return l.Acknowledged.Load() > before+50 }),
+					"%s: writes go on", what)
 			}
 			c.Kill()
 			require.NoError(t, procs.Move(c.Nodes...))
@@ -47,7 +50,8 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 			restart("two have swapped their addresses", a, b)
 			settled(t, c, l)
 
-			out, err := exec.Command(build(t), "status", "--server", c.Nodes[2].Server(), "--timeout", (30 * time.Second).String()).CombinedOutput()
+			out, err := exec.Command(build(t), "status", "--server", c.Nodes[2].Server(), "--timeout",
+				(30 * time.Second).String()).CombinedOutput()
 			require.NoError(t, err, "%s", out)
 			assert.Contains(t, string(out), masterOf(t, c).RPC, "the master is named with the address that it has now")
 		})

@@ -90,7 +90,9 @@ func (q *quotaRace) storedNow() int {
 	return len(q.stored)
 }
 
-func (q *quotaRace) put(ctx context.Context, client *http.Client, random *rand.Rand, path string, body []byte) (status int, answer []byte) {
+func (q *quotaRace) put(
+	ctx context.Context, client *http.Client, random *rand.Rand, path string, body []byte,
+) (status int, answer []byte) {
 	for ctx.Err() == nil {
 		n := q.c.Nodes[random.IntN(len(q.c.Nodes))]
 		if !n.Running() {
@@ -168,7 +170,8 @@ func (q *quotaRace) check(t *testing.T, n *procs.Node) {
 	var page struct {
 		Files []struct{ Path string }
 	}
-	require.NoError(t, q.c.Do(n, http.MethodGet, "/files?prefix=/models/race/&limit=1000", http.Header{"X-Tenant-Id": {q.tenant}}, "", &page))
+	require.NoError(t, q.c.Do(n, http.MethodGet,
+		"/files?prefix=/models/race/&limit=1000", http.Header{"X-Tenant-Id": {q.tenant}}, "", &page))
 	for _, f := range page.Files {
 		assert.False(t, q.refused[f.Path], "%s was refused and is there", f.Path)
 	}
@@ -178,7 +181,8 @@ func (q *quotaRace) check(t *testing.T, n *procs.Node) {
 func TestQuota_32WritersPerTenantRaceToTheLimitThroughKilledMasters(t *testing.T) {
 	c := cluster(t, 3)
 	races := []*quotaRace{{c: c, tenant: "red", limit: 6 << 20}, {c: c, tenant: "blue", limit: 40 << 20}}
-	assert.Contains(t, tiercel(t, c.Nodes[0], "quota", "set", "red", "6MiB"), "tenant red may store 6.0 MiB (6291456 bytes)")
+	assert.Contains(t, tiercel(t, c.Nodes[0], "quota", "set", "red", "6MiB"),
+		"tenant red may store 6.0 MiB (6291456 bytes)")
 	tiercel(t, c.Nodes[1], "quota", "set", "blue", "40MiB")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*procs.Patience)
 	defer cancel()
@@ -223,11 +227,13 @@ func TestQuota_32WritersPerTenantRaceToTheLimitThroughKilledMasters(t *testing.T
 		q.check(t, c.Nodes[0])
 	}
 	assert.Greater(t, stored(), before[1]+20, "the race went on after the second kill")
-	t.Logf("%d writes were stored before a master was killed, %d before another was, %d in all", before[0], before[1], stored())
+	t.Logf("%d writes were stored before a master was killed, %d before another was, %d in all", before[0],
+		before[1], stored())
 	assert.Contains(t, tiercel(t, c.Nodes[0], "quota", "verify"), "2 tenants were added up")
 	var listed struct{ Quotas []struct{ Tenant string } }
 	require.NoError(t, json.Unmarshal([]byte(tiercel(t, c.Nodes[2], "quota", "list", "--output", "json")), &listed))
 	assert.Len(t, listed.Quotas, 2)
 	assert.Contains(t, tiercel(t, c.Nodes[1], "quota", "remove", "red"), "tenant red has no limit")
-	require.NoError(t, c.Do(c.Nodes[0], http.MethodPut, "/files/models/more", http.Header{"X-Tenant-Id": {"red"}}, string(make([]byte, 1<<20)), nil))
+	require.NoError(t, c.Do(c.Nodes[0], http.MethodPut, "/files/models/more", http.Header{"X-Tenant-Id": {"red"}},
+		string(make([]byte, 1<<20)), nil))
 }

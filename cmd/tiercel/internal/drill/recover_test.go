@@ -85,7 +85,8 @@ func change(t *testing.T, n *procs.Node, round string) {
 		case 1, 2:
 			putFile(t, n, path, "another "+path)
 		case 3, 4:
-			status, answer := request(t, n, http.MethodPost, "/move", fmt.Sprintf(`{"from":%q,"to":%q}`, path, path+".renamed"))
+			status, answer := request(t, n, http.MethodPost, "/move",
+				fmt.Sprintf(`{"from":%q,"to":%q}`, path, path+".renamed"))
 			require.Equal(t, 200, status, "%s", answer)
 		case 5:
 			status, answer := request(t, n, http.MethodDelete, "/files"+path, "")
@@ -106,7 +107,8 @@ func quiet(t *testing.T, c *procs.Cluster, n *procs.Node) {
 			}
 		}
 		passed := time.Since(since).Seconds() // when it is asked, not when it has answered
-		return c.Get(n, "/cluster/status", &s) == nil && s.Archive != nil && s.Archive.Checkpoint > 0 && passed > s.Archive.Lag+0.2
+		return c.Get(n, "/cluster/status", &s) == nil && s.Archive != nil && s.Archive.Checkpoint > 0 &&
+			passed > s.Archive.Lag+0.2
 	}, procs.Patience, 100*time.Millisecond)
 }
 
@@ -130,7 +132,8 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 	}
 	out, err := runVerb(t, append([]string{"recover"}, dirs...)...)
 	require.Error(t, err)
-	require.Contains(t, out, "3 of 3 voters, enough for a majority. Start these nodes", "a log that is intact is not given up")
+	require.Contains(t, out, "3 of 3 voters, enough for a majority. Start these nodes",
+		"a log that is intact is not given up")
 	out, err = runVerb(t, append([]string{"recover"}, dirs[:2]...)...)
 	require.Error(t, err)
 	require.Contains(t, out, "`tiercel takeover --data-dir "+c.Nodes[0].Dir()+"`", "one of three cannot go on as it is")
@@ -147,7 +150,8 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 	require.NoError(t, err, out)
 	require.NotContains(t, out, "lost+found")
 	require.Contains(t, out, "1. start "+c.Nodes[0].Dir()+" first")
-	require.Contains(t, out, "2. when it is ready, start "+c.Nodes[1].Dir()+" and "+c.Nodes[2].Dir()+" (in any order) with --join HOST:PORT")
+	require.Contains(t, out,
+		"2. when it is ready, start "+c.Nodes[1].Dir()+" and "+c.Nodes[2].Dir()+" (in any order) with --join HOST:PORT")
 	require.Contains(t, out, fmt.Sprintf("files       %d of 1 tenant with", len(want)))
 	requireSameCount(t, out, c.Nodes[0])
 	for _, n := range c.Nodes {
@@ -159,7 +163,8 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 	assert.Equal(t, want, contents(t, c.Nodes[1]), "%s", out)
 	var after struct{ Epoch string }
 	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &after))
-	assert.NotEqual(t, strings.Split(before.Epoch, ".")[0], strings.Split(after.Epoch, ".")[0], "the generation is another one")
+	assert.NotEqual(t, strings.Split(before.Epoch, ".")[0], strings.Split(after.Epoch, ".")[0],
+		"the generation is another one")
 	require.NoError(t, load.Verify(), "what was acknowledged to the load is there")
 	require.NoError(t, c.WaitFormed(procs.Patience), "it has its voters again")
 	change(t, c.Nodes[2], "third")
@@ -228,8 +233,10 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	out, err = runVerb(t, "restore", file, "--data-dir", n.Dir())
 	require.NoError(t, err, out)
 	for _, says := range []string{
-		"absent      3 workers of the catalog", "1. start this node: tiercel server --data-dir " + n.Dir(), "2. start the workers of the old cluster",
-		"tiercel recover --worker --discard-log --data-dir ITS-DIR --yes", "3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'",
+		"absent      3 workers of the catalog", "1. start this node: tiercel server --data-dir " + n.Dir(),
+		"2. start the workers of the old cluster",
+		"tiercel recover --worker --discard-log --data-dir ITS-DIR --yes",
+		"3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'",
 	} {
 		require.Contains(t, out, says)
 	}

@@ -59,7 +59,8 @@ func TestRestore_BesideALiveClusterLeavesItAlone(t *testing.T) {
 	// It has looked for the old workers long enough to give all of them up.
 	for range 2 {
 		s := start(t, dir, "--heartbeat-interval", "500ms")
-		require.Eventually(t, func() bool { return s.status(t).Workers.Decommissioned == 3 }, procs.Patience, 100*time.Millisecond, "%s", s.logs)
+		require.Eventually(t, func() bool { return s.status(t).Workers.Decommissioned == 3 }, procs.Patience,
+			100*time.Millisecond, "%s", s.logs)
 		s.kill()
 	}
 	load.For(time.Second)
@@ -90,7 +91,8 @@ func TestRestore_ABackupOfAFreeClusterTakesWritesAndSaysWhatTheLicenceAllows(t *
 		s.must(t, http.MethodPut, "/files"+path, "b")
 		assert.Equal(t, "b", string(s.must(t, http.MethodGet, "/files"+path, "")))
 	}
-	assert.Contains(t, fmt.Sprint(s.status(t).Warnings), "the cluster has 2 data workers and the licence level free allows 1")
+	assert.Contains(t, fmt.Sprint(s.status(t).Warnings),
+		"the cluster has 2 data workers and the licence level free allows 1")
 }
 
 func TestRestore_RefusesWhatIsNoBackupAndLeavesNothingBehind(t *testing.T) {
@@ -112,7 +114,9 @@ func TestRestore_RefusesWhatIsNoBackupAndLeavesNothingBehind(t *testing.T) {
 
 // unjournaled is a node with files that are in no checkpoint or journal, killed, and
 // without its log.
-func unjournaled(t *testing.T, run func(*testing.T, string, ...string) *server, journaled, then func(s *server)) (dir string, late map[string]string) {
+func unjournaled(
+	t *testing.T, run func(*testing.T, string, ...string) *server, journaled, then func(s *server),
+) (dir string, late map[string]string) {
 	t.Helper()
 	for range 5 {
 		dir = filepath.Join(t.TempDir(), "node")
@@ -165,7 +169,9 @@ func requireFound(t *testing.T, s *server, late map[string]string) {
 }
 
 func TestRecover_KeepsWhatWasNotJournaledAtEveryLevel(t *testing.T) {
-	for level, run := range map[string]func(*testing.T, string, ...string) *server{"free": startUnlicensed, "enterprise": start} {
+	for level, run := range map[string]func(*testing.T, string, ...string) *server{
+		"free": startUnlicensed, "enterprise": start,
+	} {
 		t.Run(level, func(t *testing.T) {
 			dir, late := unjournaled(t, run, func(*server) {}, func(*server) {})
 			out, err := runVerb(t, "recover", "--data-dir", dir, "--yes")

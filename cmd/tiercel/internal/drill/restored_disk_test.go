@@ -60,7 +60,8 @@ func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing
 		old := raftID(t, victim)
 		copyDir(t, saved, victim.Dir())
 		require.NoError(t, victim.Start())
-		require.True(t, procs.Until(procs.Patience, func() bool { return raftID(t, victim) != old }), "round %d: it still has the Raft id %s\n%s", round, old, c.Logs(30))
+		require.True(t, procs.Until(procs.Patience, func() bool { return raftID(t, victim) != old }),
+			"round %d: it still has the Raft id %s\n%s", round, old, c.Logs(30))
 		require.NoError(t, c.WaitFormed(procs.Patience))
 		load.For(time.Second)
 	}
@@ -114,6 +115,7 @@ func TestRestoredDisk_ChangesThatTheClusterHasForgottenAreMadeAgain(t *testing.T
 
 	require.NoError(t, master.Start())
 	require.True(t, procs.Until(procs.Patience, func() bool {
-		return content(lagging, "deleted") == "" && content(lagging, "replaced") == "new" && content(lagging, "added-0") == "added"
+		return content(lagging, "deleted") == "" && content(lagging, "replaced") == "new" &&
+			content(lagging, "added-0") == "added"
 	}), "%s", c.Logs(30))
 }

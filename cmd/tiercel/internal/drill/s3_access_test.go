@@ -51,7 +51,9 @@ func (n *guardedNode) start(t *testing.T) {
 	n.web = &http.Client{Transport: &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", addresses[2]) },
 	}}
-	n.client = s3.New(s3Client("s3.test").Options(), func(o *s3.Options) { o.UsePathStyle, o.HTTPClient = false, n.web })
+	n.client = s3.New(s3Client("s3.test").Options(), func(o *s3.Options) {
+		o.UsePathStyle, o.HTTPClient = false, n.web
+	})
 }
 
 func (*guardedNode) text(t *testing.T, client *http.Client, url string) string {

@@ -81,7 +81,8 @@ func putInOnePart(t *testing.T, c *s3.Client, bucket, key, body string) {
 	require.NoError(t, err)
 	parts := []types.CompletedPart{{PartNumber: new(int32(1)), ETag: part.ETag}}
 	_, err = c.CompleteMultipartUpload(t.Context(), &s3.CompleteMultipartUploadInput{
-		Bucket: &bucket, Key: &key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
+		Bucket: &bucket, Key: &key, UploadId: upload.UploadId,
+		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
 	})
 	require.NoError(t, err)
 }

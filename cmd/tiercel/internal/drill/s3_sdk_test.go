@@ -91,7 +91,8 @@ func aDamagedBodyIsNotStored(t *testing.T, e s3Endpoint, bucket *string) {
 
 func aFormStoresItsFileAndNothingBehindIt(t *testing.T, e s3Endpoint, bucket *string) {
 	c := e.sdk()
-	form, err := s3.NewPresignClient(c).PresignPostObject(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: new("f")})
+	form, err := s3.NewPresignClient(c).PresignPostObject(t.Context(),
+		&s3.PutObjectInput{Bucket: bucket, Key: new("f")})
 	require.NoError(t, err)
 	for _, content := range [][]byte{nil, random(10), random(9 << 20)} {
 		var body bytes.Buffer

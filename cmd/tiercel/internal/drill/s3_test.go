@@ -86,7 +86,9 @@ func TestS3_AnUploadInPartsSurvivesTheDeathOfNodes(t *testing.T) {
 	ctx, bucket, key := t.Context(), "models", "a/large.bin"
 	_, err := clients[0].CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket})
 	require.NoError(t, err)
-	upload, err := clients[0].CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key, Metadata: map[string]string{"origin": "drill"}})
+	upload, err := clients[0].CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
+		Bucket: &bucket, Key: &key, Metadata: map[string]string{"origin": "drill"},
+	})
 	require.NoError(t, err)
 	var whole []byte
 	var parts []types.CompletedPart
@@ -104,12 +106,19 @@ func TestS3_AnUploadInPartsSurvivesTheDeathOfNodes(t *testing.T) {
 		}
 		body := random(5<<20 + int(n))
 		client := clients[(down+1+int(n)%2+len(clients))%len(clients)]
-		part, err := client.UploadPart(ctx, &s3.UploadPartInput{Bucket: &bucket, Key: &key, UploadId: upload.UploadId, PartNumber: aws.Int32(n + 1), Body: bytes.NewReader(body)})
+		part, err := client.UploadPart(ctx, &s3.UploadPartInput{
+			Bucket: &bucket, Key: &key, UploadId: upload.UploadId, PartNumber: aws.Int32(n + 1),
+			Body: bytes.NewReader(body),
+		})
 		require.NoError(t, err, "part %d", n+1)
-		whole, parts = append(whole, body...), append(parts, types.CompletedPart{PartNumber: aws.Int32(n + 1), ETag: part.ETag})
+		whole, parts =
+			append(whole, body...), append(parts, types.CompletedPart{PartNumber: aws.Int32(n + 1), ETag: part.ETag})
 	}
 	via := clients[(down+1)%len(clients)]
-	complete := &s3.CompleteMultipartUploadInput{Bucket: &bucket, Key: &key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}
+	complete := &s3.CompleteMultipartUploadInput{
+		Bucket: &bucket, Key: &key, UploadId: upload.UploadId,
+		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
+	}
 	done, err := via.CompleteMultipartUpload(ctx, complete)
 	require.NoError(t, err)
 	again, err := via.CompleteMultipartUpload(ctx, complete)
@@ -163,8 +172,10 @@ func TestS3_ObjectsAsClientsKnowThem(t *testing.T) {
 	assert.Equal(t, "BucketAlreadyOwnedByYou", code(err))
 
 	require.NoError(t, put("a", "one"))
-	assert.Equal(t, "PreconditionFailed", code(put("a", "two", func(in *s3.PutObjectInput) { in.IfNoneMatch = aws.String("*") })))
-	assert.Equal(t, "PreconditionFailed", code(put("a", "two", func(in *s3.PutObjectInput) { in.IfMatch = aws.String(`"0"`) })))
+	assert.Equal(t, "PreconditionFailed",
+		code(put("a", "two", func(in *s3.PutObjectInput) { in.IfNoneMatch = aws.String("*") })))
+	assert.Equal(t, "PreconditionFailed",
+		code(put("a", "two", func(in *s3.PutObjectInput) { in.IfMatch = aws.String(`"0"`) })))
 	head, err := c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: aws.String("a")})
 	require.NoError(t, err)
 	assert.Equal(t, `"f97c5d29941bfb1b2fdab0874906ab82"`, *head.ETag, "the MD5 of one")
@@ -182,16 +193,27 @@ func TestS3_ObjectsAsClientsKnowThem(t *testing.T) {
 	}
 	slices.Sort(want)
 	listInPagesOfEverySize(t, c, bucket, want)
-	after, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &bucket, Delimiter: aws.String("/"), StartAfter: aws.String("b/1")})
+	after, err := c.ListObjectsV2(ctx, &s3.ListObjectsV2Input{
+		Bucket: &bucket, Delimiter: aws.String("/"), StartAfter: aws.String("b/1"),
+	})
 	require.NoError(t, err)
 	require.Len(t, after.CommonPrefixes, 2, "b/2 comes behind b/1")
 
 	// Other attributes, and the content stays where it is.
-	_, err = c.CopyObject(ctx, &s3.CopyObjectInput{Bucket: &bucket, Key: aws.String("a"), CopySource: aws.String(bucket + "/a"), MetadataDirective: types.MetadataDirectiveReplace, Metadata: map[string]string{"k": "v"}, CacheControl: aws.String("no-cache")})
+	_, err = c.CopyObject(ctx, &s3.CopyObjectInput{
+		Bucket: &bucket, Key: aws.String("a"), CopySource: aws.String(bucket + "/a"),
+		MetadataDirective: types.MetadataDirectiveReplace, Metadata: map[string]string{"k": "v"},
+		CacheControl: aws.String("no-cache"),
+	})
 	require.NoError(t, err)
-	_, err = c.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{Bucket: &bucket, Key: aws.String("a"), Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("t"), Value: aws.String("a=b")}}}})
+	_, err = c.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{
+		Bucket: &bucket, Key: aws.String("a"),
+		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: aws.String("t"), Value: aws.String("a=b")}}},
+	})
 	require.NoError(t, err)
-	got, err := c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: aws.String("a"), Range: aws.String("bytes=1-")})
+	got, err := c.GetObject(ctx, &s3.GetObjectInput{
+		Bucket: &bucket, Key: aws.String("a"), Range: aws.String("bytes=1-"),
+	})
 	require.NoError(t, err)
 	body, err := io.ReadAll(got.Body)
 	require.NoError(t, err)
@@ -223,7 +245,9 @@ func TestS3_NoPartIsStoredOnceItsUploadHasEnded(t *testing.T) {
 	require.NoError(t, err)
 	upload, err := c.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &bucket, Key: &key})
 	require.NoError(t, err)
-	signed, err := s3.NewPresignClient(c).PresignUploadPart(ctx, &s3.UploadPartInput{Bucket: &bucket, Key: &key, UploadId: upload.UploadId, PartNumber: aws.Int32(1)})
+	signed, err := s3.NewPresignClient(c).PresignUploadPart(ctx, &s3.UploadPartInput{
+		Bucket: &bucket, Key: &key, UploadId: upload.UploadId, PartNumber: aws.Int32(1),
+	})
 	require.NoError(t, err)
 	from, to := io.Pipe()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPut, signed.URL, from)
@@ -242,7 +266,9 @@ func TestS3_NoPartIsStoredOnceItsUploadHasEnded(t *testing.T) {
 	half := random(16 << 20) // more than the connection holds: the node has found the upload, and reads the part
 	_, err = to.Write(half)
 	require.NoError(t, err)
-	_, err = c.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &bucket, Key: &key, UploadId: upload.UploadId})
+	_, err = c.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{
+		Bucket: &bucket, Key: &key, UploadId: upload.UploadId,
+	})
 	require.NoError(t, err)
 	_, err = to.Write(half)
 	require.NoError(t, err)
@@ -259,7 +285,8 @@ func listInPagesOfEverySize(t *testing.T, c *s3.Client, bucket string, want []st
 	ctx := t.Context()
 	for size := int32(1); size < 10; size++ {
 		var got []string
-		for pages := s3.NewListObjectsV2Paginator(c, &s3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: &size}); pages.HasMorePages(); {
+		for pages := s3.NewListObjectsV2Paginator(c,
+			&s3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: &size}); pages.HasMorePages(); {
 			page, err := pages.NextPage(ctx)
 			require.NoError(t, err)
 			for _, o := range page.Contents {
@@ -270,7 +297,9 @@ func listInPagesOfEverySize(t *testing.T, c *s3.Client, bucket string, want []st
 		assert.Equal(t, want, got, "pages of %d", size)
 		var groups []string
 		for marker := (*string)(nil); ; {
-			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{Bucket: &bucket, MaxKeys: &size, Delimiter: aws.String("/"), Marker: marker})
+			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{
+				Bucket: &bucket, MaxKeys: &size, Delimiter: aws.String("/"), Marker: marker,
+			})
 			require.NoError(t, err)
 			for _, o := range page.Contents {
 				groups = append(groups, *o.Key)
@@ -286,7 +315,9 @@ func listInPagesOfEverySize(t *testing.T, c *s3.Client, bucket string, want []st
 		assert.Equal(t, []string{"a", "b/", "c-", "c/", "z"}, groups, "pages of %d", size)
 		var inside []string
 		for marker := (*string)(nil); len(inside) <= 3; {
-			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{Bucket: &bucket, MaxKeys: &size, Prefix: aws.String("b/"), Delimiter: aws.String("/"), Marker: marker})
+			page, err := c.ListObjects(ctx, &s3.ListObjectsInput{
+				Bucket: &bucket, MaxKeys: &size, Prefix: aws.String("b/"), Delimiter: aws.String("/"), Marker: marker,
+			})
 			require.NoError(t, err)
 			for _, o := range page.Contents {
 				inside = append(inside, *o.Key)
@@ -295,6 +326,7 @@ func listInPagesOfEverySize(t *testing.T, c *s3.Client, bucket string, want []st
 				break
 			}
 		}
-		assert.Equal(t, []string{"b/", "b/1", "b/2"}, inside, "pages of %d that go on behind the key of the directory", size)
+		assert.Equal(t, []string{"b/", "b/1", "b/2"}, inside,
+			"pages of %d that go on behind the key of the directory", size)
 	}
 }

@@ -20,7 +20,8 @@ import (
 // run starts a server that is expected to end by itself.
 func run(t *testing.T, args ...string) (status int, stderr string) {
 	t.Helper()
-	cmd := exec.Command(build(t), append([]string{"server", "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0"}, args...)...)
+	cmd := exec.Command(build(t),
+		append([]string{"server", "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0"}, args...)...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	require.NoError(t, cmd.Start())
@@ -62,8 +63,10 @@ func TestStart_RefusesADirectoryThatItCannotTrustAndSaysWhatToDo(t *testing.T) {
 		{"another version", func(t *testing.T, dir string) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "VERSION"), []byte("99\n"), 0o600))
 		}, []string{"VERSION", "99", "invalid_argument"}},
-		{"a damaged identity", func(t *testing.T, dir string) { flip(t, dir, "node.yaml", 90) }, []string{"node.yaml", "backup", "corrupt"}},
-		{"a lost identity", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "node.yaml"))) },
+		{"a damaged identity", func(t *testing.T, dir string) { flip(t, dir, "node.yaml", 90) },
+			[]string{"node.yaml", "backup", "corrupt"}},
+		{"a lost identity",
+			func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "node.yaml"))) },
 			[]string{"node.yaml", "missing", "corrupt"}},
 		{"a damaged snapshot, the only one", func(t *testing.T, dir string) { flip(t, dir, "snapshots/*.snap", 20) },
 			[]string{"snapshot", "corrupt"}},

@@ -17,7 +17,8 @@ import (
 
 func putFile(t *testing.T, n *procs.Node, path, content string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, n.URL()+"/files"+path, bytes.NewBufferString(content))
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, n.URL()+"/files"+path,
+		bytes.NewBufferString(content))
 	require.NoError(t, err)
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(t, err)
@@ -48,7 +49,8 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 	old, standby := c.Nodes[0], c.Nodes[1]
 	require.Eventually(t, func() bool {
 		var w struct{ Workers []struct{ Role string } }
-		return c.Get(old, "/cluster/workers", &w) == nil && len(w.Workers) == 2 && w.Workers[0].Role != "none" && w.Workers[1].Role != "none"
+		return c.Get(old, "/cluster/workers", &w) == nil && len(w.Workers) == 2 && w.Workers[0].Role != "none" &&
+			w.Workers[1].Role != "none"
 	}, procs.Patience, 50*time.Millisecond)
 	require.Eventually(t, func() bool { // volumes of the time when the master was alone are sealed
 		var v struct {

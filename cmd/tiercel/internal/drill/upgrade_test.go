@@ -31,7 +31,8 @@ func buildReleased(t *testing.T) string {
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	require.NoError(t, err)
 	dir := t.TempDir()
-	script := fmt.Sprintf("cd %q && git archive %s | tar -x -C %q && cd %q && CGO_ENABLED=0 go build -trimpath -o tiercel ./cmd/tiercel",
+	script := fmt.Sprintf(
+		"cd %q && git archive %s | tar -x -C %q && cd %q && CGO_ENABLED=0 go build -trimpath -o tiercel ./cmd/tiercel",
 		strings.TrimSpace(string(top)), commit, dir, dir)
 	out, err := exec.Command("sh", "-c", script).CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -49,7 +50,10 @@ var anyVersion = http.Header{"If-Match": {"*"}}
 
 func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 	older, newer := buildReleased(t), build(t)
-	c, err := procs.Start(procs.Options{Binary: older, Dir: t.TempDir(), Nodes: 3, Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info"}})
+	c, err := procs.Start(procs.Options{
+		Binary: older, Dir: t.TempDir(), Nodes: 3,
+		Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info"},
+	})
 	require.NoError(t, err)
 	t.Cleanup(c.Kill)
 	load := procs.StartLoad(c, 6, uint64(time.Now().UnixNano()))
@@ -75,10 +79,12 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 		}
 	}
 	require.True(t, procs.Until(procs.Patience, func() bool {
-		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil && strings.Contains(fmt.Sprint(now.Warnings), "upgrade.hold")
+		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil &&
+			strings.Contains(fmt.Sprint(now.Warnings), "upgrade.hold")
 	}), "%+v", now)
 	assert.Equal(t, released, now.Version)
-	require.NoError(t, c.Do(c.Nodes[0], http.MethodPut, "/cluster/config", anyVersion, `{"upgrade":{"hold":false}}`, nil))
+	require.NoError(t,
+		c.Do(c.Nodes[0], http.MethodPut, "/cluster/config", anyVersion, `{"upgrade":{"hold":false}}`, nil))
 	require.True(t, procs.Until(procs.Patience, func() bool {
 		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil && now.Version > released
 	}), "%+v\n%s", now, c.Logs(30))

@@ -54,7 +54,9 @@ func TestVersions(t *testing.T) {
 }
 
 func (b *versionedBucket) put(key, content string) *string {
-	out, err := b.s3.PutObject(b.t.Context(), &s3.PutObjectInput{Bucket: b.name, Key: &key, Body: strings.NewReader(content)})
+	out, err := b.s3.PutObject(b.t.Context(), &s3.PutObjectInput{
+		Bucket: b.name, Key: &key, Body: strings.NewReader(content),
+	})
 	require.NoError(b.t, err)
 	return out.VersionId
 }
@@ -103,13 +105,15 @@ func (b *versionedBucket) asS3() {
 	t, ctx := b.t, b.t.Context()
 	assert.Nil(t, b.put("k", "before"))
 	_, err := b.s3.PutBucketVersioning(ctx, &s3.PutBucketVersioningInput{
-		Bucket: b.name, VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
+		Bucket:                  b.name,
+		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled},
 	})
 	require.NoError(t, err)
 	large := string(random(41 << 20)) // has a manifest
 	first, second := b.put("k", large), b.put("k", "second")
 	_, err = b.s3.PutObjectTagging(ctx, &s3.PutObjectTaggingInput{
-		Bucket: b.name, Key: new("k"), VersionId: first, Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new("a"), Value: new("b")}}},
+		Bucket: b.name, Key: new("k"), VersionId: first,
+		Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new("a"), Value: new("b")}}},
 	})
 	require.NoError(t, err)
 	marker := b.remove("k", nil).VersionId
@@ -124,7 +128,9 @@ func (b *versionedBucket) asS3() {
 
 	assert.True(t, *b.remove("k", marker).DeleteMarker)
 	assert.Equal(t, "second", b.get("k", nil))
-	_, err = b.s3.CopyObject(ctx, &s3.CopyObjectInput{Bucket: b.name, Key: new("k"), CopySource: new(*b.name + "/k?versionId=" + *first)})
+	_, err = b.s3.CopyObject(ctx, &s3.CopyObjectInput{
+		Bucket: b.name, Key: new("k"), CopySource: new(*b.name + "/k?versionId=" + *first),
+	})
 	require.NoError(t, err)
 	b.remove("k", first)
 	assert.True(t, large == b.get("k", nil), "the restored version outlives its source")
@@ -147,7 +153,8 @@ func (b *versionedBucket) oneMoment() {
 	b.put("b", "b1")
 	b.put("c", "c1")
 	list := func(cursor string) (page api.VersionListing) {
-		require.NoError(t, b.cluster.Get(b.cluster.Nodes[0], "/versions?at=now&limit=2&prefix="+dir+"/&cursor="+cursor, &page))
+		require.NoError(t,
+			b.cluster.Get(b.cluster.Nodes[0], "/versions?at=now&limit=2&prefix="+dir+"/&cursor="+cursor, &page))
 		return page
 	}
 	begun := list("")
@@ -190,11 +197,15 @@ func (b *versionedBucket) uploadEnds() {
 	}
 	complete := func(id, etag *string) error {
 		parts := &types.CompletedMultipartUpload{Parts: []types.CompletedPart{{PartNumber: aws.Int32(1), ETag: etag}}}
-		_, err := b.s3.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{Bucket: b.name, Key: key, UploadId: id, MultipartUpload: parts})
+		_, err := b.s3.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
+			Bucket: b.name, Key: key, UploadId: id, MultipartUpload: parts,
+		})
 		return err
 	}
 	id := begin()
-	part, err := b.s3.UploadPart(ctx, &s3.UploadPartInput{Bucket: b.name, Key: key, UploadId: id, PartNumber: aws.Int32(1), Body: strings.NewReader("x")})
+	part, err := b.s3.UploadPart(ctx, &s3.UploadPartInput{
+		Bucket: b.name, Key: key, UploadId: id, PartNumber: aws.Int32(1), Body: strings.NewReader("x"),
+	})
 	require.NoError(t, err)
 	require.NoError(t, complete(id, part.ETag))
 	assert.NoError(t, complete(id, part.ETag), "the same again")
@@ -219,15 +230,19 @@ func (b *versionedBucket) expiry() {
 	b.cli("versioning", "enable", "/"+*b.name, "--keep", "1s")
 	b.put("k", "old")
 	current := b.put("k", "new")
-	upload, err := b.s3.CreateMultipartUpload(t.Context(), &s3.CreateMultipartUploadInput{Bucket: b.name, Key: new("u")})
+	upload, err := b.s3.CreateMultipartUpload(t.Context(),
+		&s3.CreateMultipartUploadInput{Bucket: b.name, Key: new("u")})
 	require.NoError(t, err)
 	_, err = b.s3.UploadPart(t.Context(), &s3.UploadPartInput{
-		Bucket: b.name, Key: new("u"), UploadId: upload.UploadId, PartNumber: aws.Int32(1), Body: strings.NewReader("part"),
+		Bucket: b.name, Key: new("u"), UploadId: upload.UploadId, PartNumber: aws.Int32(1),
+		Body: strings.NewReader("part"),
 	})
 	require.NoError(t, err)
 	b.cli("config", "set", "uploads.expire_after_seconds=1")
 	require.True(t, procs.Until(procs.Patience, func() bool {
-		_, err := b.s3.ListParts(t.Context(), &s3.ListPartsInput{Bucket: b.name, Key: new("u"), UploadId: upload.UploadId})
+		_, err := b.s3.ListParts(t.Context(), &s3.ListPartsInput{
+			Bucket: b.name, Key: new("u"), UploadId: upload.UploadId,
+		})
 		return err != nil && strings.Contains(err.Error(), "NoSuchUpload") && len(b.ids()) == 1
 	}))
 	assert.Equal(t, []string{*current}, b.ids())

@@ -39,7 +39,8 @@ func TestWatch_ANodeTellsOfTheOthersAlsoWithoutAQuorum(t *testing.T) {
 	var before, after api.EventList
 	var history api.History
 	require.True(t, procs.Until(procs.Patience, func() bool {
-		return errors.Join(f.Get(last, "/cluster/history", &history), f.Get(first, "/cluster/events", &before)) == nil &&
+		return errors.Join(f.Get(last, "/cluster/history", &history),
+			f.Get(first, "/cluster/events", &before)) == nil &&
 			len(history.Points) > 0
 	}))
 	first.Kill()

@@ -42,7 +42,8 @@ func Check(ctx context.Context, dir string, o Options) (*Report, error) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, model.Errorf(model.CodeNotFound, op, "there is no directory %s; name the node's with --data-dir", dir)
+		return nil, model.Errorf(model.CodeNotFound, op,
+			"there is no directory %s; name the node's with --data-dir", dir)
 	case err != nil:
 		return nil, model.Errorf(model.CodeUnavailable, op, "%s cannot be read: %w", dir, err)
 	case !info.IsDir():
@@ -91,7 +92,8 @@ func mustHoldData(below vfs.FS) error {
 			return nil
 		}
 	}
-	return model.Errorf(model.CodeNotFound, op, "this is no data directory: it has neither VERSION nor node.yaml, log/, snapshots/ or volumes/")
+	return model.Errorf(model.CodeNotFound, op,
+		"this is no data directory: it has neither VERSION nor node.yaml, log/, snapshots/ or volumes/")
 }
 
 // check is the state of one check.

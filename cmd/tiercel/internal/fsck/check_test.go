@@ -156,7 +156,8 @@ func TestCheck_PiecesInTheWrongOrderAreFound(t *testing.T) {
 	r.misput("/models/mixed", "first.", "second")
 	r.stop(true)
 	report := r.check(false)
-	assert.Contains(t, problems(report), `file: "/models/mixed": every piece is intact, but the checksum of the whole is`)
+	assert.Contains(t, problems(report),
+		`file: "/models/mixed": every piece is intact, but the checksum of the whole is`)
 	assert.Equal(t, int64(1), report.DamagedFiles)
 	assert.True(t, r.check(true).Clean())
 }
@@ -199,7 +200,9 @@ func TestCheck_WithoutASnapshotItSaysThatFilesWereNotChecked(t *testing.T) {
 
 func TestCheck_AnAppendThatWasCutOffIsNoDamage(t *testing.T) {
 	r := filled(t)
-	_, err := r.writers[1].AppendBatch([]volume.Record{{Tenant: "default", Path: "/never/committed", Session: r.session, Sequence: 999, Parts: 1, Body: []byte("x")}}, true)
+	_, err := r.writers[1].AppendBatch([]volume.Record{
+		{Tenant: "default", Path: "/never/committed", Session: r.session, Sequence: 999, Parts: 1, Body: []byte("x")},
+	}, true)
 	require.NoError(t, err)
 	r.stop(false)
 	f, err := r.fs.Open("volumes/t1/1.vol")
@@ -298,7 +301,8 @@ func TestCheck_ALostLogOfAMemberIsAProblemWithWhatToDo(t *testing.T) {
 		report := r.check(false)
 		assert.Contains(t, problems(report), "log: log/ is empty, but this node was a member of its cluster's log")
 		assert.Contains(t, problems(report), "tiercel recover")
-		assert.Equal(t, int64(1), report.ProblemsCounted, "what follows from it is no problem of its own: %s", problems(report))
+		assert.Equal(t, int64(1), report.ProblemsCounted,
+			"what follows from it is no problem of its own: %s", problems(report))
 		assert.False(t, report.Clean())
 	}
 }

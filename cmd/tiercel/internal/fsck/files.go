@@ -87,7 +87,9 @@ func (c *check) nextFiles(from string) (batch []oneFile, next string, more bool)
 		tenant, path := catalog.SplitFileKey(rest)
 		row := &messages.FileRow{}
 		if err := proto.Unmarshal([]byte(value), row); err != nil {
-			c.report.add(Problem{Kind: KindCatalog, Tenant: tenant, Path: path, Message: "its row cannot be read: " + err.Error()})
+			c.report.add(Problem{
+				Kind: KindCatalog, Tenant: tenant, Path: path, Message: "its row cannot be read: " + err.Error(),
+			})
 			return true
 		}
 		batch = append(batch, oneFile{tenant, path, row})
@@ -175,7 +177,8 @@ func (s *content) compare(row *messages.FileRow, quick bool) error {
 	case s.bytes != row.SizeBytes:
 		return fmt.Errorf("its extents have %d bytes together, but it has %d", s.bytes, row.SizeBytes)
 	case !quick && s.crc != row.Crc32C:
-		return fmt.Errorf("every piece is intact, but the checksum of the whole is %08x and should be %08x", s.crc, row.Crc32C)
+		return fmt.Errorf("every piece is intact, but the checksum of the whole is %08x and should be %08x",
+			s.crc, row.Crc32C)
 	}
 	return nil
 }
@@ -198,7 +201,8 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 	}
 	end := c.states[id].End
 	if e.Offset < volume.DataStart || e.Offset+e.RecordBytes > end {
-		return fmt.Errorf("it names bytes %d to %d of volume %d, whose intact records end at %d", e.Offset, e.Offset+e.RecordBytes, id, end)
+		return fmt.Errorf("it names bytes %d to %d of volume %d, whose intact records end at %d", e.Offset,
+			e.Offset+e.RecordBytes, id, end)
 	}
 	sum.bytes += e.BodyBytes
 	if c.o.Quick {

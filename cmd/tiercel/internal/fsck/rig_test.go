@@ -57,7 +57,8 @@ func newRig(t *testing.T) *rig {
 	require.NoError(t, err)
 
 	r.do(&messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: &messages.Bootstrap{
-		ClusterId: string(r.dir.Identity().ClusterID), ReplicationFactor: 2, ClusterVersion: upgrade.Newest, IdempotencyKeysPerTenant: 3,
+		ClusterId: string(r.dir.Identity().ClusterID), ReplicationFactor: 2, ClusterVersion: upgrade.Newest,
+		IdempotencyKeysPerTenant: 3,
 	}}})
 	for _, tier := range model.Tiers {
 		id := r.do(&messages.Command{Kind: &messages.Command_CreateVolume{CreateVolume: &messages.CreateVolume{
@@ -130,7 +131,10 @@ func (r *rig) delete(path string) {
 // snapshot writes the state as it is now.
 func (r *rig) snapshot() {
 	r.t.Helper()
-	meta := snapshot.Meta{Index: r.catalog.Applied(), Term: 1, Conf: r.conf, StateHash: r.catalog.StateHash(), ClusterVersion: upgrade.Newest}
+	meta := snapshot.Meta{
+		Index: r.catalog.Applied(), Term: 1, Conf: r.conf, StateHash: r.catalog.StateHash(),
+		ClusterVersion: upgrade.Newest,
+	}
 	if meta.Index == 1 {
 		meta.StateHash, meta.ClusterVersion = nil, 0
 	}

@@ -88,7 +88,9 @@ func (c *check) holdsLog(snapshots []uint64) (bool, error) {
 		return true, nil
 	}
 	if rec.Last > 0 {
-		c.report.add(Problem{Kind: KindSnapshot, Message: "there is none in snapshots/, though log/ is not empty. " + wal.DamagedHelp})
+		c.report.add(Problem{
+			Kind: KindSnapshot, Message: "there is none in snapshots/, though log/ is not empty. " + wal.DamagedHelp,
+		})
 	}
 	return rec.Last > 0, w.Close()
 }
@@ -120,7 +122,8 @@ func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
 		return meta, err
 	}
 	if len(meta.StateHash) > 0 && !bytes.Equal(meta.StateHash, cat.StateHash()) {
-		return meta, model.Errorf(model.CodeCorrupt, op, "snapshot %d has the state hash %x, and its rows %x", index, meta.StateHash, cat.StateHash())
+		return meta, model.Errorf(model.CodeCorrupt, op,
+			"snapshot %d has the state hash %x, and its rows %x", index, meta.StateHash, cat.StateHash())
 	}
 	if cat.Applied() < meta.Index {
 		if err := cat.Advance(meta.Index); err != nil {

@@ -50,7 +50,8 @@ func (c *check) checkVolumes() {
 		if !ok {
 			if row.CommittedEnd > volume.DataStart {
 				c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
-					"the catalog says that this node holds %d bytes of it, but there is no file; if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
+					"the catalog says that this node holds %d bytes of it, but there is no file; "+
+						"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
 			}
 			continue
 		}
@@ -64,7 +65,8 @@ func (c *check) checkVolumes() {
 		c.report.OrphanedBytes += payload(state.End)
 		if uint64(id) >= next && state.End > volume.DataStart {
 			c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
-				"it lies on disk with %d bytes, but the catalog has never made it: the catalog is older than the data", state.End)})
+				"it lies on disk with %d bytes, but the catalog has never made it: the catalog is older than the data",
+				state.End)})
 		}
 	}
 }
@@ -84,13 +86,15 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 		}
 	}
 	if state.Damage == "" && state.End < want {
-		wrong("its intact records end at byte %d, but %d are committed; if the volume has another copy, a running cluster restores it from that", state.End, want)
+		wrong("its intact records end at byte %d, but %d are committed; if the volume has another copy, "+
+			"a running cluster restores it from that", state.End, want)
 	}
 	if uint32(state.Tier) != row.Tier {
 		wrong("it lies in tier %d but is of tier %d", state.Tier, row.Tier)
 	}
 	if state.Generation > row.Generation {
-		wrong("it has generation %d on disk but %d in the catalog: the catalog is older than the data", state.Generation, row.Generation)
+		wrong("it has generation %d on disk but %d in the catalog: the catalog is older than the data",
+			state.Generation, row.Generation)
 	}
 	c.report.OrphanedBytes += max(0, payload(state.End)-row.LiveBytes)
 }

@@ -180,7 +180,8 @@ func (b *bench) prepare(ctx context.Context, w Workload) error {
 	if why == nil {
 		why = outcome.kinds[storing].example()
 	}
-	return fmt.Errorf("%s: only %d of %d files could be stored beforehand: %s", w, len(outcome.kept), missing, tiercel.Message(why))
+	return fmt.Errorf("%s: only %d of %d files could be stored beforehand: %s", w, len(outcome.kept), missing,
+		tiercel.Message(why))
 }
 
 var errInterrupted = errors.New("interrupted")

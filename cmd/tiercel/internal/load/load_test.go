@@ -89,7 +89,8 @@ func TestRun_EachWorkloadDoesWhatItSays(t *testing.T) {
 		assert.True(t, 0 < l.P50 && l.P50 <= l.P90 && l.P90 <= l.P99 && l.P99 <= l.P999 && l.P999 <= l.Max, "%+v", l)
 		assert.Greater(t, w.RequestsPerSecond, 0.0)
 	}
-	assert.Len(t, s.Files(), int(40+writes.Requests), "what put and mixed stored; delete took what get needed, and 30 more")
+	assert.Len(t, s.Files(), int(40+writes.Requests),
+		"what put and mixed stored; delete took what get needed, and 30 more")
 	for path := range s.Files() {
 		assert.True(t, strings.HasPrefix(path, dir), path)
 	}
@@ -278,5 +279,6 @@ func TestContent_IsTheSameHoweverItIsReadAndDiffersByFile(t *testing.T) {
 	}
 	long := read(7, 2*blockBytes, whole)
 	assert.False(t, long[:blockBytes] == long[blockBytes:], "a block is not like the next")
-	assert.NoError(t, iotest.TestReader(&content{block: block, number: 3, size: blockBytes + 100}, []byte(read(3, blockBytes+100, whole))))
+	assert.NoError(t, iotest.TestReader(&content{block: block, number: 3, size: blockBytes + 100},
+		[]byte(read(3, blockBytes+100, whole))))
 }

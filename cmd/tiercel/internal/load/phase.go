@@ -166,7 +166,8 @@ func (c *connection) do(ctx context.Context, p phase, n int64) (int64, error) {
 	switch c.present {
 	case storing:
 		number := b.next.Add(1) - 1
-		receipt, err := c.client.Put(ctx, b.path(number), source(b.block, number, b.o.SizeBytes), tiercel.PutOptions{Tier: b.o.Tier})
+		receipt, err := c.client.Put(ctx, b.path(number), source(b.block, number, b.o.SizeBytes),
+			tiercel.PutOptions{Tier: b.o.Tier})
 		if err != nil {
 			return 0, err
 		}
@@ -192,9 +193,11 @@ func (c *connection) fetch(ctx context.Context, f stored) error {
 	case err != nil:
 		return err
 	case info.SizeBytes != b.o.SizeBytes:
-		return model.Errorf(model.CodeCorrupt, "get "+path, "%d bytes came, %d were stored", info.SizeBytes, b.o.SizeBytes)
+		return model.Errorf(model.CodeCorrupt, "get "+path,
+			"%d bytes came, %d were stored", info.SizeBytes, b.o.SizeBytes)
 	case info.ChecksumCRC32C != f.checksum:
-		return model.Errorf(model.CodeCorrupt, "get "+path, "what came has the checksum %q, what was stored %q", info.ChecksumCRC32C, f.checksum)
+		return model.Errorf(model.CodeCorrupt, "get "+path,
+			"what came has the checksum %q, what was stored %q", info.ChecksumCRC32C, f.checksum)
 	}
 	return nil
 }
@@ -202,7 +205,8 @@ func (c *connection) fetch(ctx context.Context, f stored) error {
 // pointless reports whether every other request would fail the same way.
 func pointless(err error) bool {
 	switch model.CodeOf(err) {
-	case model.CodeUnauthenticated, model.CodePermissionDenied, model.CodeLicenseDenied, model.CodeInvalidArgument, model.CodeTooLarge:
+	case model.CodeUnauthenticated, model.CodePermissionDenied, model.CodeLicenseDenied, model.CodeInvalidArgument,
+		model.CodeTooLarge:
 		return true
 	}
 	return tiercel.Unreachable(err)

@@ -78,7 +78,9 @@ type Durability struct {
 
 // OK reports whether all was tried and nothing failed.
 func (r *Report) OK() bool {
-	return r.Stopped == "" && !slices.ContainsFunc(r.Workloads, func(w Result) bool { return len(w.Errors) > 0 || w.UnfinishedCount > 0 })
+	return r.Stopped == "" && !slices.ContainsFunc(r.Workloads, func(w Result) bool {
+		return len(w.Errors) > 0 || w.UnfinishedCount > 0
+	})
 }
 
 // Unfinished returns how many requests were cut off with an unknown outcome.
@@ -119,7 +121,8 @@ func (o *outcome) result(w Workload) Result {
 
 func (t *tally) figures(elapsed time.Duration) Figures {
 	f := Figures{
-		Requests: t.latency.Count(), MovedBytes: t.moved, WaitedSeconds: t.waited.Seconds(), UnfinishedCount: t.unfinished, VerifiedReads: t.verified,
+		Requests: t.latency.Count(), MovedBytes: t.moved, WaitedSeconds: t.waited.Seconds(),
+		UnfinishedCount: t.unfinished, VerifiedReads: t.verified,
 		Errors: []Failure{}, Retried: []Failure{}, Durability: []Durability{},
 		LatencyMs: Latency{
 			P50: ms(t.latency.Quantile(0.5)), P90: ms(t.latency.Quantile(0.9)), P99: ms(t.latency.Quantile(0.99)),
@@ -142,7 +145,8 @@ func (t *tally) figures(elapsed time.Duration) Figures {
 	slices.SortFunc(f.Errors, byCount)
 	slices.SortFunc(f.Retried, byCount)
 	slices.SortFunc(f.Durability, func(a, b Durability) int {
-		return cmp.Or(cmp.Compare(b.Writes, a.Writes), cmp.Compare(b.CopiesDurable, a.CopiesDurable), cmp.Compare(a.TierAchieved, b.TierAchieved))
+		return cmp.Or(cmp.Compare(b.Writes, a.Writes), cmp.Compare(b.CopiesDurable, a.CopiesDurable),
+			cmp.Compare(a.TierAchieved, b.TierAchieved))
 	})
 	return f
 }

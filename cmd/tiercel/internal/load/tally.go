@@ -34,11 +34,15 @@ type durability struct {
 }
 
 func durabilityOf(t api.ReceiptTier) durability {
-	return durability{achieved: t.Achieved, asked: t.Asked, wanted: t.CopiesWanted, durable: t.CopiesDurable, limitedBy: t.LimitedBy}
+	return durability{
+		achieved: t.Achieved, asked: t.Asked, wanted: t.CopiesWanted, durable: t.CopiesDurable, limitedBy: t.LimitedBy,
+	}
 }
 
 func newTally() tally {
-	return tally{failed: map[model.Code]*failures{}, retries: map[model.Code]uint64{}, durability: map[durability]uint64{}}
+	return tally{
+		failed: map[model.Code]*failures{}, retries: map[model.Code]uint64{}, durability: map[durability]uint64{},
+	}
 }
 
 func (t *tally) done(took time.Duration, moved int64) {

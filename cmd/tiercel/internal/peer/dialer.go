@@ -146,7 +146,9 @@ var anotherMayAnswer = []model.Code{
 }
 
 // call tries each endpoint once. Every call of a link can be repeated.
-func (d *Dialer) call(ctx context.Context, dial *messages.LinkDial, call *messages.LinkCall) (*messages.LinkAnswer, error) {
+func (d *Dialer) call(
+	ctx context.Context, dial *messages.LinkDial, call *messages.LinkCall,
+) (*messages.LinkAnswer, error) {
 	endpoints, err := d.choose(dial)
 	if err != nil {
 		return nil, err
@@ -173,5 +175,6 @@ func (d *Dialer) call(ctx context.Context, dial *messages.LinkDial, call *messag
 }
 
 func unavailable(format string, args ...any) error {
-	return model.Errorf(model.CodeUnavailable, "link", format, args...).With(model.DetailReason, messages.LinkUnreachable)
+	return model.Errorf(model.CodeUnavailable, "link", format, args...).
+		With(model.DetailReason, messages.LinkUnreachable)
 }

@@ -164,7 +164,8 @@ func (e *endpoint) broken(ctx context.Context, err error) error {
 func (e *endpoint) refusal(resp *http.Response) error {
 	var answer api.Error
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))
-	if err != nil || json.Unmarshal(text, &answer) != nil || !slices.Contains(model.Codes[:], model.Code(answer.Error.Code)) {
+	if err != nil || json.Unmarshal(text, &answer) != nil ||
+		!slices.Contains(model.Codes[:], model.Code(answer.Error.Code)) {
 		return unavailable("%s does not answer like the HTTP API of Tiercel (status %d)", e.url, resp.StatusCode)
 	}
 	said := answer.Error

@@ -67,13 +67,16 @@ func caller(t *testing.T, d *Dialer, name string, endpoints ...string) func() ([
 }
 
 func TestDial_ATokenGoesOnlyWhereItIsSafe(t *testing.T) {
-	d, err := open(t, fmt.Sprintf("{name: any, token: %s}, {name: one, token: %[1]s, endpoints: [https://West:1/]}", newToken()))
+	d, err := open(t,
+		fmt.Sprintf("{name: any, token: %s}, {name: one, token: %[1]s, endpoints: [https://West:1/]}", newToken()))
 	require.NoError(t, err)
 	for _, c := range []struct{ name, endpoint, refusal string }{
-		{"any", "https://west:2", ""}, {"any", "http://[::1]:1", ""}, {"one", "https://west:1", ""}, {"", "http://west:1", ""},
+		{"any", "https://west:2", ""}, {"any", "http://[::1]:1", ""}, {"one", "https://west:1", ""},
+		{"", "http://west:1", ""},
 		{"any", "http://west:1", "unencrypted"}, {"any", "http://127.0.0.1.example", "unencrypted"},
 		{"one", "https://west:2", "not among"}, {"other", "https://west:1", "no entry"},
-		{"", "west:1", "must be a URL"}, {"", "https://a:b@west", "must be a URL"}, {"", "http://west/x#", "must be a URL"},
+		{"", "west:1", "must be a URL"}, {"", "https://a:b@west", "must be a URL"},
+		{"", "http://west/x#", "must be a URL"},
 	} {
 		if _, err := d.Dial(&messages.LinkDial{TokenName: c.name, Endpoints: []string{c.endpoint}}); c.refusal == "" {
 			assert.NoError(t, err, c)
@@ -139,14 +142,19 @@ func TestCall_SkipsEndpointsThatFailAndUsesThemAgainLater(t *testing.T) {
 	}
 	back.Store(true)
 	for _, want := range []string{stuck, good} {
-		require.Eventually(t, func() bool { got, err := call(); return err == nil && got[0] == want }, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool {
+			got, err := call()
+			return err == nil && got[0] == want
+		}, time.Minute, time.Millisecond)
 	}
 }
 
 func TestCall_KeepsTheErrorsOfTheClusterAndMakesAllOthersUnavailable(t *testing.T) {
 	d, _ := Open("")
 	_, err := caller(t, d, "", node(t, refusing(404, "not_found")))()
-	assert.Equal(t, &model.Error{Code: model.CodeNotFound, Op: "link", Message: "no", Details: map[string]string{"reason": "no_link"}}, err)
+	assert.Equal(t, &model.Error{
+		Code: model.CodeNotFound, Op: "link", Message: "no", Details: map[string]string{"reason": "no_link"},
+	}, err)
 
 	d.patience.quiet, d.patience.silent = 10*time.Millisecond, 200*time.Millisecond
 	for name, serve := range map[string]http.HandlerFunc{

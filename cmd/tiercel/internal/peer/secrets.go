@@ -49,8 +49,9 @@ func readSecrets(path string) (map[string]secret, error) {
 	if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
 		return nil, errors.New(`it is empty; write "secrets: []" if there are none yet`)
 	} else if err != nil {
-		return nil, fmt.Errorf(`%sit must be YAML with a list "secrets" of name, token, and optionally ca and endpoints`,
-			yamlLine.FindString(err.Error()))
+		return nil,
+			fmt.Errorf(`%sit must be YAML with a list "secrets" of name, token, and optionally ca and endpoints`,
+				yamlLine.FindString(err.Error()))
 	}
 	byName := map[string]secret{}
 	for i, s := range doc.Secrets {

@@ -26,8 +26,9 @@ func sysfs(t *testing.T, files map[string]string) string {
 func TestDisk_KindIsWhatTheKernelSaysOfTheDevice(t *testing.T) {
 	root := sysfs(t, map[string]string{
 		"block/sda/queue/rotational": "1\n", "block/sda/sda1/partition": "1\n",
-		"block/sdb/queue/rotational": "0\n", "block/nvme0n1/queue/rotational": "0\n", "block/nvme0n1/nvme0n1p2/partition": "2\n",
-		"block/dm-0/queue/rotational": "0\n", "block/dm-1/queue/rotational": "0\n", "block/odd/size": "1\n",
+		"block/sdb/queue/rotational": "0\n", "block/nvme0n1/queue/rotational": "0\n",
+		"block/nvme0n1/nvme0n1p2/partition": "2\n",
+		"block/dm-0/queue/rotational":       "0\n", "block/dm-1/queue/rotational": "0\n", "block/odd/size": "1\n",
 	})
 	link := func(from, to string) {
 		require.NoError(t, os.MkdirAll(filepath.Join(root, filepath.Dir(from)), 0o755))
@@ -50,7 +51,9 @@ func TestDisk_BusyIsTheTimeInWhichTheDeviceHadWork(t *testing.T) {
 	require.NoError(t, unix.Stat(dir, &st))
 	device := fmt.Sprintf("%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
 	sys := func(stat string) string { return sysfs(t, map[string]string{device + "/stat": stat}) }
-	busy, known := diskUnder(sys("  121932    24910  8304186    48582   521030   119812 14832064   143094        0    65516   225179\n"), dir).busy()
+	busy, known := diskUnder(
+		sys("  121932    24910  8304186    48582   521030   119812 14832064   143094        0    65516   225179\n"),
+		dir).busy()
 	assert.True(t, known)
 	assert.Equal(t, 65516*time.Millisecond, busy)
 	for _, broken := range []string{"", "1 2 3", "1 2 3 4 5 6 7 8 9 x"} {

@@ -55,7 +55,10 @@ func mountUnder(mountinfo, dir string) (best mount, ok bool) {
 		if dash < 6 || len(fields) < dash+3 {
 			continue
 		}
-		m := mount{device: fields[2], root: unescape.Replace(fields[3]), point: unescape.Replace(fields[4]), kind: fields[dash+1], source: unescape.Replace(fields[dash+2])}
+		m := mount{
+			device: fields[2], root: unescape.Replace(fields[3]), point: unescape.Replace(fields[4]),
+			kind: fields[dash+1], source: unescape.Replace(fields[dash+2]),
+		}
 		within := dir == m.point || strings.HasPrefix(dir, strings.TrimSuffix(m.point, "/")+"/")
 		if within && len(m.point) >= len(best.point) { // of two mounts at one point the later one is seen
 			best, ok = m, true
@@ -65,7 +68,9 @@ func mountUnder(mountinfo, dir string) (best mount, ok bool) {
 }
 
 // network lists file systems of which several hosts mount the same one.
-var network = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "lustre", "beegfs", "gpfs", "fuse.glusterfs", "fuse.juicefs"}
+var network = []string{
+	"nfs", "nfs4", "cifs", "smb3", "ceph", "lustre", "beegfs", "gpfs", "fuse.glusterfs", "fuse.juicefs",
+}
 
 // space returns an id for the pool of free space that a directory uses. bytes is the size that statfs reports, and
 // device the size of the block device, or 0.

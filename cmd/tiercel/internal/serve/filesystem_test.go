@@ -44,16 +44,22 @@ func TestFileSystem_IsSharedExactlyWhereTheFreeSpaceIs(t *testing.T) {
 	}{
 		{"two directories of one disk", at{"h", hostMounts, "/a", size}, at{"h", hostMounts, "/var/b", size}, true},
 		{"two disks", at{"h", hostMounts, "/a", size}, at{"h", hostMounts, "/srv/a", size}, false},
-		{"a name that only begins like a mount", at{"h", hostMounts, "/srvx", size}, at{"h", hostMounts, "/a", size}, true},
+		{"a name that only begins like a mount", at{"h", hostMounts, "/srvx", size},
+			at{"h", hostMounts, "/a", size}, true},
 		{"disks of one number on two hosts", at{"h", hostMounts, "/a", size}, at{"g", hostMounts, "/a", size}, false},
-		{"volumes of two containers on one host", at{"h", containerMounts, "/data", size}, at{"h", otherContainer, "/data", size}, true},
+		{"volumes of two containers on one host", at{"h", containerMounts, "/data", size},
+			at{"h", otherContainer, "/data", size}, true},
 		{"a container and its host", at{"h", containerMounts, "/data", size}, at{"h", hostMounts, "/a", size}, true},
-		{"the roots of two containers", at{"h", containerMounts, "/tmp", size}, at{"h", otherContainer, "/tmp", size}, true},
+		{"the roots of two containers", at{"h", containerMounts, "/tmp", size},
+			at{"h", otherContainer, "/tmp", size}, true},
 		{"subvolumes of btrfs", at{"h", hostMounts, "/btr/x", size}, at{"h", hostMounts, "/btr/logs", size}, true},
 		{"datasets of one pool", at{"h", hostMounts, "/pool/a", size}, at{"h", hostMounts, "/pool/b b", size}, true},
-		{"one network file system on two hosts", at{"h", hostMounts, "/net/a", size}, at{"g", hostMounts, "/net/b", size}, true},
-		{"two project quotas on one disk", at{"h", hostMounts, "/srv/a", size / 10}, at{"h", hostMounts, "/srv/b", size / 10}, false},
-		{"of two mounts at one point the later one", at{"h", hostMounts, "/srv2", size}, at{"h", "1 1 8:2 / / rw - ext4 /dev/sda2 rw\n", "/", size}, true},
+		{"one network file system on two hosts", at{"h", hostMounts, "/net/a", size},
+			at{"g", hostMounts, "/net/b", size}, true},
+		{"two project quotas on one disk", at{"h", hostMounts, "/srv/a", size / 10},
+			at{"h", hostMounts, "/srv/b", size / 10}, false},
+		{"of two mounts at one point the later one", at{"h", hostMounts, "/srv2", size},
+			at{"h", "1 1 8:2 / / rw - ext4 /dev/sda2 rw\n", "/", size}, true},
 	} {
 		a, b := space(c.a.boot, c.a.mounts, c.a.dir, c.a.offered), space(c.b.boot, c.b.mounts, c.b.dir, c.b.offered)
 		assert.NotEmpty(t, a, c.what)
@@ -68,5 +74,6 @@ func TestFileSystem_IsKnownOnThisMachine(t *testing.T) {
 	one, two := fileSystemUnder(m, t.TempDir()), fileSystemUnder(m, t.TempDir())
 	assert.NotEmpty(t, one)
 	assert.Equal(t, one, two, "both are in the same temporary directory")
-	assert.Empty(t, fileSystemUnder(machine{t.TempDir(), sysBlock}, t.TempDir()), "where the kernel does not say, nothing is made up")
+	assert.Empty(t, fileSystemUnder(machine{t.TempDir(), sysBlock}, t.TempDir()),
+		"where the kernel does not say, nothing is made up")
 }

@@ -25,7 +25,8 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 		for _, address := range s.cfg.Join {
 			if forClients(ctx, address) {
 				return false, model.Errorf(model.CodeInvalidArgument, "join",
-					"--join %s is the port for clients of that node; name the one for nodes, which is its --rpc", address)
+					"--join %s is the port for clients of that node; name the one for nodes, which is its --rpc",
+					address)
 			}
 		}
 	}
@@ -34,7 +35,9 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 		return named, nil
 	}
 	var err error
-	if s.finder, err = discovery.New(discovery.Config{Kind: d.Kind, Address: d.Address, Name: d.Name, Log: s.log}); err != nil {
+	if s.finder, err = discovery.New(discovery.Config{
+		Kind: d.Kind, Address: d.Address, Name: d.Name, Log: s.log,
+	}); err != nil {
 		return false, err
 	}
 	fresh, err := datadir.IsNew(fs)
@@ -51,7 +54,8 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 		return false, err
 	}
 	if len(others) > 0 {
-		s.log.Warn("--found was given, but nodes are registered already; this one joins them", "name", d.Name, "nodes", others)
+		s.log.Warn("--found was given, but nodes are registered already; this one joins them", "name", d.Name,
+			"nodes", others)
 	}
 	return len(others) > 0, nil
 }
@@ -83,5 +87,6 @@ func (s *serving) tellAside(aside *datadir.Aside) {
 	s.log.Warn("this directory held a copy of the log, and its cluster has continued without it; --join set its data "+
 		"aside, and this is a new node. If the cluster was recovered or restored, 'tiercel recover --worker' before "+
 		"this start would have kept the volumes in use. No command puts them back; nothing was deleted",
-		"dir", filepath.Join(s.cfg.DataDir, aside.Dir), "was", aside.Node, "generation", aside.Superseded, "volumes", aside.Volumes, "bytes", aside.Bytes)
+		"dir", filepath.Join(s.cfg.DataDir, aside.Dir), "was", aside.Node, "generation", aside.Superseded,
+		"volumes", aside.Volumes, "bytes", aside.Bytes)
 }

@@ -44,7 +44,8 @@ func readLicense(file string) (licence, error) {
 		if errors.As(err, &e) {
 			why = e.Message
 		}
-		return licence{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s: %s", file, why).With(model.DetailReason, signed.Reason(err))
+		return licence{}, model.Errorf(model.CodeInvalidArgument, op, "--license %s: %s", file, why).
+			With(model.DetailReason, signed.Reason(err))
 	}
 	return licence{keys: keys, text: string(text)}, nil
 }
@@ -66,11 +67,14 @@ func (l licence) beside(refusal error, file string, now time.Time) error {
 	case errors.As(own.Judge(now, ""), &no):
 		with.Message += fmt.Sprintf(". The licence of --license %s is no help: %s", file, no.Message)
 	case license.Of(own.Facts()).Allows(e.Details):
-		with.Message += fmt.Sprintf(". The licence %s of --license %s (%s) allows it, but a node installs its licence only once it is in the cluster: "+
-			"run 'tiercel license install %s --server http://HOST:PORT', with the --http address of a node of the cluster, then start this node again",
+		with.Message += fmt.Sprintf(". The licence %s of --license %s (%s) allows it, but a node installs its "+
+			"licence only once it is in the cluster: "+
+			"run 'tiercel license install %s --server http://HOST:PORT', with the --http address of a node of the "+
+			"cluster, then start this node again",
 			own.ID, file, own.Level, file)
 	default:
-		with.Message += fmt.Sprintf(". The licence %s of --license %s (%s) does not allow it either", own.ID, file, own.Level)
+		with.Message += fmt.Sprintf(". The licence %s of --license %s (%s) does not allow it either", own.ID,
+			file, own.Level)
 	}
 	return &with
 }
@@ -107,7 +111,8 @@ func (s *serving) offerLicense(ctx context.Context) {
 		case err == nil && kept:
 			return
 		case err == nil:
-			s.log.Info("the licence given with --license is installed", "license", info.GetLicense().GetId(), "level", info.GetLevel())
+			s.log.Info("the licence given with --license is installed", "license", info.GetLicense().GetId(),
+				"level", info.GetLevel())
 			return
 		case signed.Reason(err) != "":
 			s.log.Warn("the licence given with --license was not installed", "error", err)
@@ -119,5 +124,6 @@ func (s *serving) offerLicense(ctx context.Context) {
 			return
 		}
 	}
-	s.log.Warn("the licence given with --license could not be offered to a master; install it with 'tiercel license install'")
+	s.log.Warn(
+		"the licence given with --license could not be offered to a master; install it with 'tiercel license install'")
 }

@@ -24,7 +24,9 @@ type nodeLinks struct {
 
 func (s *serving) newLinks() *nodeLinks {
 	env := &linkEnv{log: s.log}
-	return &nodeLinks{links.New(links.Config{Cluster: s.client, Env: env, Dial: s.secrets.peers.Dial, Log: s.log}), s.client, env}
+	return &nodeLinks{
+		links.New(links.Config{Cluster: s.client, Env: env, Dial: s.secrets.peers.Dial, Log: s.log}), s.client, env,
+	}
 }
 
 // start drives the links in the background. stop returns when they no longer use the node.

@@ -29,7 +29,8 @@ const (
 // limitMemory makes the garbage collector respect the limit of the container, or else the
 // size of the machine's memory, unless GOMEMLIMIT is set, and sizes buffers by it.
 func limitMemory(log *slog.Logger) memory {
-	limit, err := memlimit.Set(memlimit.WithRatio(usedShare), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
+	limit, err := memlimit.Set(memlimit.WithRatio(usedShare),
+		memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
 	if err != nil {
 		log.Warn("the limit of memory is not known; set GOMEMLIMIT if this node runs in a container", "error", err)
 	}

@@ -25,8 +25,11 @@ func (s *serving) redo(ctx context.Context) {
 		}
 		told := notices
 		if err != nil {
-			s.log.Error("changes that the cluster has forgotten could not all be made again; it is tried again", "error", err)
-			told = append(told[:len(told):len(told)], fmt.Sprintf("changes that the cluster has forgotten wait in its data directory to be made again: %v", err))
+			s.log.Error("changes that the cluster has forgotten could not all be made again; it is tried again",
+				"error", err)
+			told = append(told[:len(told):len(told)],
+				fmt.Sprintf("changes that the cluster has forgotten wait in its data directory to be made again: %v",
+					err))
 		}
 		s.notices.Store(&told)
 		if err == nil {

@@ -23,10 +23,12 @@ func (s *serving) listenS3() (err error) {
 	case err == nil:
 		return nil
 	case s.cfg.S3 == config.DefaultS3 && errors.Is(err, syscall.EADDRINUSE):
-		s.log.Warn("this node answers no S3 requests, because the default port is taken; give it one with --s3", "address", s.cfg.S3)
+		s.log.Warn("this node answers no S3 requests, because the default port is taken; give it one with --s3",
+			"address", s.cfg.S3)
 		return nil
 	}
-	return model.Errorf(model.CodeUnavailable, "listen", "--s3 %s cannot be used: %s; choose another with --s3, or say --s3 off", s.cfg.S3, whyNot(err))
+	return model.Errorf(model.CodeUnavailable, "listen",
+		"--s3 %s cannot be used: %s; choose another with --s3, or say --s3 off", s.cfg.S3, whyNot(err))
 }
 
 // s3Ready returns the S3 part of the ready line.
@@ -43,7 +45,9 @@ type openKeys struct{}
 // Key returns the secret key of DefaultKey.
 func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error) {
 	if given != access.DefaultKey {
-		return "", nil, model.Errorf(model.CodeUnauthenticated, "authenticate", "without --auth-tokens there is one key: access key %s, secret key %s", access.DefaultKey, access.DefaultKey)
+		return "", nil, model.Errorf(model.CodeUnauthenticated, "authenticate",
+			"without --auth-tokens there is one key: access key %s, secret key %s", access.DefaultKey,
+			access.DefaultKey)
 	}
 	return access.DefaultKey, &model.Anybody, nil
 }

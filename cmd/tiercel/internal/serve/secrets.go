@@ -112,9 +112,13 @@ func (s *serving) watch(files *watch.Watch, what, path string, reload func() (ch
 
 // readAgain logs and audits the result of a reload.
 func (s *serving) readAgain(what, path, changes string, err error) {
-	a := httpapi.Action{At: time.Now().UTC(), Name: "node", Route: "reload " + what, Subject: path, Outcome: httpapi.Done, Detail: changes}
+	a := httpapi.Action{
+		At: time.Now().UTC(), Name: "node", Route: "reload " + what, Subject: path, Outcome: httpapi.Done,
+		Detail: changes,
+	}
 	if err != nil {
-		s.log.Error("a file was changed and cannot be used; what was read before is in force", "path", path, "error", err)
+		s.log.Error("a file was changed and cannot be used; what was read before is in force",
+			"path", path, "error", err)
 		a.Outcome, a.Detail = string(model.CodeInvalidArgument), err.Error()
 	} else {
 		s.log.Info("a file was read again", "what", what, "path", path, "changes", changes)

@@ -40,7 +40,9 @@ const shutdownTimeout = 15 * time.Second
 // Run serves until ctx ends, then stops cleanly and returns nil. It prints the
 // ready line to stdout once requests can be served.
 func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Writer) (err error) {
-	s := &serving{cfg: cfg, log: log, halted: make(chan error, 1), ready: make(chan struct{}), secretsRead: make(chan struct{})}
+	s := &serving{
+		cfg: cfg, log: log, halted: make(chan error, 1), ready: make(chan struct{}), secretsRead: make(chan struct{}),
+	}
 	s.state.Store(&readiness{reason: "the node is starting"})
 	s.memory = limitMemory(log)
 	// This ballast keeps a small heap from being collected every few milliseconds under load, which costs 5 % of the
@@ -66,7 +68,8 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	defer s.notifySystemd(ctx)()
 	select {
 	case <-s.ready:
-		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(), s.data.Dir.Identity().NodeID, s.s3Ready())
+		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
+			s.data.Dir.Identity().NodeID, s.s3Ready())
 		go s.offerLicense(ctx)
 		go s.redo(ctx)
 		s.stopLinks = s.links.start(ctx)
@@ -145,7 +148,8 @@ func (s *serving) open(ctx context.Context) error {
 		return err
 	}
 	if s.listener, err = net.Listen("tcp", s.cfg.HTTP); err != nil {
-		return model.Errorf(model.CodeUnavailable, "listen", "--http %s cannot be used: %s; choose another with --http", s.cfg.HTTP, whyNot(err))
+		return model.Errorf(model.CodeUnavailable, "listen",
+			"--http %s cannot be used: %s; choose another with --http", s.cfg.HTTP, whyNot(err))
 	}
 	if err := s.listenS3(); err != nil {
 		return err
@@ -172,7 +176,8 @@ func (s *serving) open(ctx context.Context) error {
 	}
 	s.registry = prometheus.NewRegistry()
 	s.node, err = live.New(live.Config{
-		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Log: s.log, RPC: s.cfg.RPC, Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
+		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Log: s.log, RPC: s.cfg.RPC,
+		Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
 		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) {
 			s.halted <- reason
 		},
@@ -191,7 +196,8 @@ func (s *serving) open(ctx context.Context) error {
 	s.registerMetrics()
 	s.links = s.newLinks()
 	s.http = httpapi.New(s.guard(httpapi.Config{
-		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded, SpoolDir: filepath.Join(s.cfg.DataDir, "tmp"),
+		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
+		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
 		Tracer: s.tracer, Node: s,
 	}), s.client)

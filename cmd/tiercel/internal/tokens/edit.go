@@ -27,7 +27,8 @@ func Add(path string, e access.Entry) error {
 	return edit(op, path, "tokens", true, func(list *yaml.Node) error {
 		if named(list, e.Name) >= 0 {
 			return model.Errorf(model.CodeConflict, op,
-				"%s has a token %q already; give the new one another name, or replace it: 'tiercel token revoke %s --file %s', then this again", path, e.Name, e.Name, path)
+				"%s has a token %q already; give the new one another name, or replace it: "+
+					"'tiercel token revoke %s --file %s', then this again", path, e.Name, e.Name, path)
 		}
 		var made yaml.Node
 		if err := made.Encode(l); err != nil {
@@ -47,21 +48,25 @@ func Remove(path, name string) error {
 			list.Content = append(list.Content[:i:i], list.Content[i+1:]...)
 			return nil
 		}
-		return model.Errorf(model.CodeNotFound, op, "there is no token %q in %s; 'tiercel token list --file %s' shows them", name, path, path)
+		return model.Errorf(model.CodeNotFound, op,
+			"there is no token %q in %s; 'tiercel token list --file %s' shows them", name, path, path)
 	})
 }
 
 // AddKey appends an S3 key to a file, creating the file if needed. Afterwards only its owner can read the file.
 func AddKey(path string, k access.Key) error {
 	const op = "add a key"
-	l := keyLine{Name: k.Name, Role: k.Role, Tenant: k.Tenant, Cluster: k.Cluster, AccessKey: k.Access, SecretKey: k.Secret}
+	l := keyLine{
+		Name: k.Name, Role: k.Role, Tenant: k.Tenant, Cluster: k.Cluster, AccessKey: k.Access, SecretKey: k.Secret,
+	}
 	if !k.Expires.IsZero() {
 		l.Expires = k.Expires.UTC().Format(time.RFC3339)
 	}
 	return edit(op, path, "keys", true, func(list *yaml.Node) error {
 		if named(list, k.Name) >= 0 {
 			return model.Errorf(model.CodeConflict, op,
-				"%s has a key %q already; give the new one another name, or replace it: 'tiercel key revoke %s --file %s', then this again", path, k.Name, k.Name, path)
+				"%s has a key %q already; give the new one another name, or replace it: "+
+					"'tiercel key revoke %s --file %s', then this again", path, k.Name, k.Name, path)
 		}
 		var made yaml.Node
 		if err := made.Encode(l); err != nil {
@@ -81,7 +86,8 @@ func RemoveKey(path, name string) error {
 			list.Content = append(list.Content[:i:i], list.Content[i+1:]...)
 			return nil
 		}
-		return model.Errorf(model.CodeNotFound, op, "there is no key %q in %s; 'tiercel key list --file %s' shows them", name, path, path)
+		return model.Errorf(model.CodeNotFound, op,
+			"there is no key %q in %s; 'tiercel key list --file %s' shows them", name, path, path)
 	})
 }
 
@@ -133,7 +139,8 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 	}
 	list := listOf(&doc, section)
 	if list == nil {
-		return model.Errorf(model.CodeInvalidArgument, op, "%s has no list \"tokens\"; begin it with \"tokens: []\"", path)
+		return model.Errorf(model.CodeInvalidArgument, op,
+			"%s has no list \"tokens\"; begin it with \"tokens: []\"", path)
 	}
 	if err := change(list); err != nil {
 		return err

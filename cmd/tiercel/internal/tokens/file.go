@@ -84,7 +84,8 @@ func Read(path string) (*access.Table, error) {
 func othersRead(path string) []error {
 	info, err := os.Stat(path)
 	if err == nil && OthersAccess(info) != 0 {
-		err = fmt.Errorf("it holds secret keys, and others on this machine can read it (%#o); chmod 600 it", info.Mode().Perm())
+		err = fmt.Errorf("it holds secret keys, and others on this machine can read it (%#o); chmod 600 it",
+			info.Mode().Perm())
 	}
 	if err != nil {
 		return []error{err}
@@ -96,7 +97,8 @@ func readText(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, errors.New("there is no such file; make it and its first token with 'tiercel token create --file " + path + " --name NAME --role admin --cluster'")
+		return nil, errors.New("there is no such file; make it and its first token with 'tiercel token create --file " +
+			path + " --name NAME --role admin --cluster'")
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
@@ -138,7 +140,10 @@ func decode(text []byte) (*access.Table, []error) {
 	}
 	keys := make([]access.Key, len(doc.Keys))
 	for i, l := range doc.Keys {
-		keys[i] = access.Key{Entry: access.Entry{Name: l.Name, Role: l.Role, Tenant: l.Tenant, Cluster: l.Cluster}, Access: l.AccessKey, Secret: l.SecretKey}
+		keys[i] = access.Key{
+			Entry: access.Entry{Name: l.Name, Role: l.Role, Tenant: l.Tenant, Cluster: l.Cluster}, Access: l.AccessKey,
+			Secret: l.SecretKey,
+		}
 		if l.Expires == "" {
 			continue
 		}
@@ -180,7 +185,8 @@ func ParseTime(text string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%q is neither a time such as 2027-01-31T12:00:00Z nor a day such as 2027-01-31", text)
+	return time.Time{}, fmt.Errorf("%q is neither a time such as 2027-01-31T12:00:00Z nor a day such as 2027-01-31",
+		text)
 }
 
 // inWords rewrites a YAML type error without the quoted value, which may be a secret.
@@ -189,5 +195,6 @@ func inWords(text string) string {
 	if !kind {
 		return text
 	}
-	return line + ": something else belongs here; the file is \"tokens:\" and below it a list, as 'tiercel token create' writes it"
+	return line + ": something else belongs here; the file is \"tokens:\" and below it a list, " +
+		"as 'tiercel token create' writes it"
 }

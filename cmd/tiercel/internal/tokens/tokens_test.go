@@ -41,11 +41,14 @@ tokens:
 	require.NoError(t, err)
 	entries := table.Entries()
 	require.Len(t, entries, 2)
-	assert.Equal(t, model.Principal{Name: "trainer", Role: model.RoleReadWrite, Tenant: "acme", Expires: entries[0].Expires},
+	assert.Equal(t,
+		model.Principal{Name: "trainer", Role: model.RoleReadWrite, Tenant: "acme", Expires: entries[0].Expires},
 		entries[0].Principal())
 	assert.Equal(t, "2026-12-31T22:00:00Z", entries[0].Expires.UTC().Format(time.RFC3339))
 	assert.Equal(t, hash, entries[0].Hash.String())
-	assert.Equal(t, model.Principal{Name: "ops", Role: model.RoleAdmin, Expires: entries[1].Expires}, entries[1].Principal())
+	assert.Equal(t, model.Principal{
+		Name: "ops", Role: model.RoleAdmin, Expires: entries[1].Expires,
+	}, entries[1].Principal())
 	assert.Equal(t, "2028-02-03T00:00:00Z", entries[1].Expires.UTC().Format(time.RFC3339))
 
 	nobody, err := tokens.Read(write(t, "tokens: []\n"))
@@ -65,14 +68,19 @@ func TestRead_RefusesAFileAsAWholeAndListsAllProblems(t *testing.T) {
 		{"another document", "tokens: []\n---\ntokens: []\n", []string{"goes on"}},
 		{"an unknown field", one(good + ", rol: admin"), []string{"field rol not found"}},
 		{"an unknown top field", "tokens: []\nusers: []\n", []string{"field users not found"}},
-		{"a secret instead of a hash", one("name: a, role: admin, cluster: true, sha256: tiercel_abc"), []string{"64 hexadecimal digits"}},
+		{"a secret instead of a hash", one("name: a, role: admin, cluster: true, sha256: tiercel_abc"),
+			[]string{"64 hexadecimal digits"}},
 		{"a plain token", one(good + ", token: tiercel_abc"), []string{"field token not found"}},
 		{"no hash", one("name: a, role: admin, cluster: true"), []string{"sha256: the hash of the token is missing"}},
 		{"an odd end", one(good + ", expires: soon"), []string{`"soon" is neither a time`}},
 		{"an impossible day", one(good + ", expires: 2027-02-30"), []string{`"2027-02-30" is neither`}},
 		{"the same name twice", one(good) + "  - {" + good + "}\n", []string{"the name is given twice", "same hash"}},
-		{"many at once", one("name: a, role: root, sha256: xyz, expires: never") + "  - {role: admin, tenant: A, sha256: " + hash + "}\n",
-			[]string{"64 hexadecimal", `"never" is neither`, `"root" is not one of`, "give the tenant", "name:", "tenant:"}},
+		{"many at once",
+			one("name: a, role: root, sha256: xyz, expires: never") +
+				"  - {role: admin, tenant: A, sha256: " + hash + "}\n",
+			[]string{
+				"64 hexadecimal", `"never" is neither`, `"root" is not one of`, "give the tenant", "name:", "tenant:",
+			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := tokens.Read(write(t, c.text))
@@ -96,7 +104,10 @@ func TestRead_RefusesAFileAsAWholeAndListsAllProblems(t *testing.T) {
 
 // A file of another kind may be a secret itself, pasted where the file's name belongs.
 func TestRead_RepeatsNothingOfAFileOfAnotherKind(t *testing.T) {
-	for _, text := range []string{"tiercel_verysecretindeed", "[tiercel_verysecretindeed]", "tokens: tiercel_verysecretindeed", "tokens: [tiercel_verysecretindeed]"} {
+	for _, text := range []string{
+		"tiercel_verysecretindeed", "[tiercel_verysecretindeed]", "tokens: tiercel_verysecretindeed",
+		"tokens: [tiercel_verysecretindeed]",
+	} {
 		_, err := tokens.Read(write(t, text))
 		require.Error(t, err, text)
 		assert.NotContains(t, err.Error(), "tiercel_", text)
@@ -143,9 +154,13 @@ func TestLive_ABadFileLeavesTheTokensInForceAndWarns(t *testing.T) {
 }
 
 func TestEdit_KeepsWhatPeopleWroteAndChangesNothingThatIsWrong(t *testing.T) {
-	path := write(t, "# of the lab\ntokens:\n  - name: a # Ada\n    role: admin\n    cluster: true\n    sha256: "+hash+"\n")
+	path := write(t,
+		"# of the lab\ntokens:\n  - name: a # Ada\n    role: admin\n    cluster: true\n    sha256: "+hash+"\n")
 	require.NoError(t, os.Chmod(path, 0o640))
-	entry := access.Entry{Name: "b", Role: model.RoleReadOnly, Tenant: "acme", Hash: access.Hash{1}, Expires: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)}
+	entry := access.Entry{
+		Name: "b", Role: model.RoleReadOnly, Tenant: "acme", Hash: access.Hash{1},
+		Expires: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC),
+	}
 	require.NoError(t, tokens.Add(path, entry))
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
@@ -212,7 +227,8 @@ func TestEdit_ChangesTheFileBehindALinkAndLeavesTheLink(t *testing.T) {
 	path := write(t, "tokens: []\n")
 	link := filepath.Join(t.TempDir(), "link.yaml")
 	require.NoError(t, os.Symlink(path, link))
-	require.NoError(t, tokens.Add(link, access.Entry{Name: "a", Role: model.RoleAdmin, Cluster: true, Hash: access.Hash{1}}))
+	require.NoError(t,
+		tokens.Add(link, access.Entry{Name: "a", Role: model.RoleAdmin, Cluster: true, Hash: access.Hash{1}}))
 	info, err := os.Lstat(link)
 	require.NoError(t, err)
 	assert.Equal(t, os.ModeSymlink, info.Mode().Type(), "the link is still one")

@@ -75,7 +75,8 @@ func (g *getter) named(ctx context.Context, source, dst string) error {
 		}
 		if both {
 			return model.Errorf(model.CodeConflict, "get "+source,
-				"there is a file of this name, and files below it; 'tiercel get %s/ DST' fetches those below, 'tiercel get %[1]s - >FILE' the file", source)
+				"there is a file of this name, and files below it; 'tiercel get %s/ DST' fetches those below, "+
+					"'tiercel get %[1]s - >FILE' the file", source)
 		}
 	}
 	return g.single(ctx, api.File{Path: source, SizeBytes: info.SizeBytes, ETag: info.ETag}, dst)
@@ -103,7 +104,8 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 		return nil
 	}
 	// Like cp, follow a symbolic link that the user named.
-	if link, failed := os.Lstat(dst); failed == nil && link.Mode()&fs.ModeSymlink != 0 && (err != nil || !info.IsDir()) {
+	if link, failed := os.Lstat(dst); failed == nil && link.Mode()&fs.ModeSymlink != 0 &&
+		(err != nil || !info.IsDir()) {
 		to, err := filepath.EvalSymlinks(dst)
 		if err != nil {
 			return fmt.Errorf("cannot write %s: it is a link, and its target does not exist", shown(dst))
@@ -122,7 +124,8 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 
 // stream writes a file to w as it comes.
 func (g *getter) stream(ctx context.Context, file api.File, w io.Writer) {
-	info, err := g.c.GetVersion(ctx, file.Path, g.version(file), &streamSink{w: w}, tiercel.Resume{}, g.o.Progress.Moved)
+	info, err := g.c.GetVersion(ctx, file.Path, g.version(file), &streamSink{w: w}, tiercel.Resume{},
+		g.o.Progress.Moved)
 	g.count(file.Path, info, err)
 }
 
@@ -139,7 +142,8 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 		if name, cut := strings.CutSuffix(source, "/"); cut && name != "" {
 			// This lookup only improves the message, so its error is ignored.
 			if _, isFile, err := g.c.Find(ctx, name); err == nil && isFile {
-				return model.Errorf(model.CodeNotFound, "get "+source, "it is a file, not a directory; leave out the final /")
+				return model.Errorf(model.CodeNotFound, "get "+source,
+					"it is a file, not a directory; leave out the final /")
 			}
 		}
 		return model.Errorf(model.CodeNotFound, "get "+source, "there is no file of this name, and none below it")

@@ -113,7 +113,9 @@ func TestGet_ADamagedPartIsFoundAndThrownAway(t *testing.T) {
 	dir := t.TempDir()
 	root, err := os.OpenRoot(dir)
 	require.NoError(t, err)
-	p, err := newPart(target{below: root, path: "x"}, api.File{Path: "/x", ETag: f.ETag(), SizeBytes: int64(len(content))})
+	p, err := newPart(target{below: root, path: "x"}, api.File{
+		Path: "/x", ETag: f.ETag(), SizeBytes: int64(len(content)),
+	})
 	require.NoError(t, err)
 	_, err = p.Write([]byte("not the beginning of it"))
 	require.NoError(t, err)
@@ -142,7 +144,9 @@ func TestLocalName_RefusesWhatCouldLeadElsewhere(t *testing.T) {
 	name, err := localName("/d/", "/d/a b/ü")
 	require.NoError(t, err)
 	assert.Equal(t, filepath.Join("a b", "ü"), name)
-	for _, remote := range []string{"/d/", "/d", "/other/x", "d/x", "/d/../x", "/d/..", "/d//x", "/d/./x", "/d/x/", "/d/a\x00b", "/d/\xff", ""} {
+	for _, remote := range []string{
+		"/d/", "/d", "/other/x", "d/x", "/d/../x", "/d/..", "/d//x", "/d/./x", "/d/x/", "/d/a\x00b", "/d/\xff", "",
+	} {
 		_, err := localName("/d/", remote)
 		assert.Error(t, err, "%q", remote)
 	}

@@ -140,7 +140,9 @@ func (p *putter) readSmall(item local) (file tiercel.BatchFile, ok bool) {
 		return file, false
 	}
 	o := p.options(item.target, info)
-	return tiercel.BatchFile{Path: item.target, Content: content.Bytes(), ContentType: o.ContentType, Meta: o.Meta}, true
+	return tiercel.BatchFile{
+		Path: item.target, Content: content.Bytes(), ContentType: o.ContentType, Meta: o.Meta,
+	}, true
 }
 
 // batch stores files with one request, or one by one if an older server refuses the request as a whole.

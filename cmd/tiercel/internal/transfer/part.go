@@ -55,7 +55,8 @@ func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name st
 	} else {
 		kept, failed := p.abandon(model.CodeOf(err))
 		if kept != "" {
-			g.tally.note("the received part of %s is kept in %s; repeat the command to resume", shown(file.Path), shown(kept))
+			g.tally.note("the received part of %s is kept in %s; repeat the command to resume",
+				shown(file.Path), shown(kept))
 		}
 		err = errors.Join(err, failed)
 	}
@@ -88,7 +89,8 @@ func (g *getter) finish(p *part, meta map[string]string) error {
 func newPart(t target, file api.File) (*part, error) {
 	dir := filepath.Dir(t.path)
 	if err := t.below.MkdirAll(dir, 0o777); err != nil {
-		return nil, fmt.Errorf("cannot make the directory %s: %w", shown(filepath.Join(t.below.Name(), dir)), plain(err))
+		return nil, fmt.Errorf("cannot make the directory %s: %w",
+			shown(filepath.Join(t.below.Name(), dir)), plain(err))
 	}
 	if file.SizeBytes >= resumeBytes && file.ETag != "" {
 		p, err := reopenPart(t, file, dir)
@@ -128,7 +130,8 @@ const partSuffix = ".part"
 // reopenPart opens the part that an earlier run left of the same version, or creates it. It returns nil if another
 // process is writing it.
 func reopenPart(t target, file api.File, dir string) (*part, error) {
-	ofFile, ofVersion := sha256.Sum256([]byte(file.Path)), sha256.Sum256(fmt.Appendf(nil, "%s\x00%d", file.ETag, file.SizeBytes))
+	ofFile, ofVersion :=
+		sha256.Sum256([]byte(file.Path)), sha256.Sum256(fmt.Appendf(nil, "%s\x00%d", file.ETag, file.SizeBytes))
 	id := append(ofFile[:8:8], ofVersion[:4]...)
 	p := &part{target: t, root: t.below, name: partName(dir, id), keep: true}
 	var err error

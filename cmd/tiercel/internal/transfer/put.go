@@ -198,7 +198,8 @@ func needsOnePut(err error) bool {
 	return code == model.CodeNotFound || code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument
 }
 
-var errLonger = errors.New("it is longer than its reported size, to which it was stored; if nothing writes to it, store it through a pipe: put - DST <FILE")
+var errLonger = errors.New("it is longer than its reported size, to which it was stored; if nothing writes to it, " +
+	"store it through a pipe: put - DST <FILE")
 
 func changed(before, after fs.FileInfo) bool {
 	return before.Size() != after.Size() || !before.ModTime().Equal(after.ModTime())

@@ -84,7 +84,8 @@ func TestPut_RefusesWhatCannotBeMeant(t *testing.T) {
 		{"a", "", `must start with "/"`},
 	} {
 		s := clienttest.New(t)
-		_, err := Put(t.Context(), newClient(t, s), strings.Fields(c.sources), c.dst, PutOptions{Jobs: 1, Progress: Silent{}})
+		_, err := Put(t.Context(), newClient(t, s), strings.Fields(c.sources), c.dst,
+			PutOptions{Jobs: 1, Progress: Silent{}})
 		require.ErrorIs(t, err, ErrUsage, "%v", c)
 		assert.Contains(t, err.Error(), c.want)
 		assert.Empty(t, s.Requests)
@@ -125,7 +126,8 @@ func TestPut_SkipsSymlinksUnlessToldToFollow(t *testing.T) {
 	assert.Equal(t, []string{"/d/f"}, keys(s.Files()), "a symlink named on the command line is followed")
 
 	s = clienttest.New(t)
-	sum, err := Put(t.Context(), newClient(t, s), []string{dir}, "/d", PutOptions{Jobs: 2, Progress: Silent{}, Follow: true})
+	sum, err := Put(t.Context(), newClient(t, s), []string{dir}, "/d",
+		PutOptions{Jobs: 2, Progress: Silent{}, Follow: true})
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"/d/real/f", "/d/link/f"}, keys(s.Files()))
 	assert.Equal(t, int64(3), sum.FailedFiles, "two loops and a dangling one: %+v", sum.Failed)
@@ -145,9 +147,13 @@ func TestPut_AFileThatChangesWhileItIsReadFails(t *testing.T) {
 }
 
 func TestPut_StoresStandardInput(t *testing.T) {
-	for name, content := range map[string]string{"short": "hello", "empty": "", "long": strings.Repeat("0123456789", 1_000_000)} {
+	for name, content := range map[string]string{
+		"short": "hello", "empty": "", "long": strings.Repeat("0123456789", 1_000_000),
+	} {
 		s := clienttest.New(t)
-		sum, err := Put(t.Context(), newClient(t, s), []string{"-"}, "/x", PutOptions{Progress: Silent{}, Stdin: strings.NewReader(content)})
+		sum, err := Put(t.Context(), newClient(t, s), []string{"-"}, "/x", PutOptions{
+			Progress: Silent{}, Stdin: strings.NewReader(content),
+		})
 		require.NoError(t, err)
 		assert.True(t, sum.OK(), "%s: %+v", name, sum.Failed)
 		assert.Equal(t, content, s.Files()["/x"], name)
@@ -159,7 +165,9 @@ func TestPut_StoresStandardInput(t *testing.T) {
 func TestPut_OfALongStreamSaysWhenItCannotBeTriedAgain(t *testing.T) {
 	s := clienttest.New(t)
 	s.Fault = func(*http.Request) clienttest.Fault { return clienttest.Fault{ResetAfter: true} }
-	sum, err := Put(t.Context(), newClient(t, s), []string{"-"}, "/x", PutOptions{Progress: Silent{}, Stdin: strings.NewReader(strings.Repeat("x", 2*pipeWindow))})
+	sum, err := Put(t.Context(), newClient(t, s), []string{"-"}, "/x", PutOptions{
+		Progress: Silent{}, Stdin: strings.NewReader(strings.Repeat("x", 2*pipeWindow)),
+	})
 	require.NoError(t, err)
 	require.Len(t, sum.Failed, 1)
 	assert.Contains(t, sum.Failed[0].Error, "can be read only once")

@@ -61,14 +61,15 @@ func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions
 	if !o.Recursive {
 		return anything, nil
 	}
-	err := forEach(ctx, o.Jobs, noting(&anything, c.List(ctx, strings.TrimSuffix(p, "/")+"/", "")), func(e tiercel.Entry) {
-		switch err := c.Delete(ctx, e.File.Path); {
-		case err == nil:
-			t.done(0)
-		case model.CodeOf(err) != model.CodeNotFound: // another client has deleted it
-			t.fail(e.File.Path, err)
-		}
-	})
+	err := forEach(ctx, o.Jobs, noting(&anything, c.List(ctx, strings.TrimSuffix(p, "/")+"/", "")),
+		func(e tiercel.Entry) {
+			switch err := c.Delete(ctx, e.File.Path); {
+			case err == nil:
+				t.done(0)
+			case model.CodeOf(err) != model.CodeNotFound: // another client has deleted it
+				t.fail(e.File.Path, err)
+			}
+		})
 	return anything, err
 }
 
@@ -88,7 +89,8 @@ func noting(anything *bool, entries iter.Seq2[tiercel.Entry, error]) iter.Seq2[t
 func noFile(ctx context.Context, c *tiercel.Client, verb, p string, recursive bool) error {
 	// This lookup only improves the message, so its error is ignored.
 	if holds, err := c.Holds(ctx, p); err == nil && holds && !recursive {
-		return model.Errorf(model.CodeNotFound, verb+" "+p, "there is no such file, but there are files below it; -r takes them all")
+		return model.Errorf(model.CodeNotFound, verb+" "+p,
+			"there is no such file, but there are files below it; -r takes them all")
 	}
 	return model.Errorf(model.CodeNotFound, verb+" "+p, "there is no such file")
 }

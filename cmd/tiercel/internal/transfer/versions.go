@@ -37,14 +37,17 @@ func (p Past) file(ctx context.Context, c *tiercel.Client, path string) (*api.Fi
 		}
 	}
 	if p.Version != 0 {
-		return nil, model.Errorf(model.CodeNotFound, "look up "+path, "there is no version %d; 'tiercel versioning ls %s' lists those that are kept", p.Version, path)
+		return nil, model.Errorf(model.CodeNotFound, "look up "+path,
+			"there is no version %d; 'tiercel versioning ls %s' lists those that are kept", p.Version, path)
 	}
 	return nil, nil
 }
 
 // versionsOfFile yields the versions of exactly one path. If the path names a directory with a rule of its own, it does
 // not matter whether the directory above can be read at that moment.
-func versionsOfFile(ctx context.Context, c *tiercel.Client, path string, at api.Timestamp) iter.Seq2[api.FileVersion, error] {
+func versionsOfFile(
+	ctx context.Context, c *tiercel.Client, path string, at api.Timestamp,
+) iter.Seq2[api.FileVersion, error] {
 	return func(yield func(api.FileVersion, error) bool) {
 		if strings.HasSuffix(path, "/") {
 			return
@@ -80,7 +83,8 @@ func Versions(ctx context.Context, c *tiercel.Client, path string, at api.Timest
 
 func nothingThen(verb, path string) error {
 	return model.Errorf(model.CodeNotFound, verb+" "+path,
-		"at that moment there was no file of this name, and none below it, in this tenant; 'tiercel versioning ls %s' shows the history", path)
+		"at that moment there was no file of this name, and none below it, in this tenant; "+
+			"'tiercel versioning ls %s' shows the history", path)
 }
 
 // past fetches an old version of a file, or a directory as it was at one moment.
