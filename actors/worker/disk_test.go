@@ -43,6 +43,17 @@ func TestCapacityReport_SaysWhatIsOnTheDisk(t *testing.T) {
 	assert.Zero(t, c.DamagedVolumes)
 }
 
+func TestCapacityReport_ReachesANewMasterWhoseEpochDoesNotFitOnTheDisk(t *testing.T) {
+	r := newRig(t, 1)
+	r.world.Run(time.Second)
+	r.node.FS().SetCapacity(1)
+	r.world.Run(2 * time.Second)
+	assert.NotNil(t, r.open(1, 0).Error)
+	r.world.Run(2 * time.Second)
+	report, ok := r.heard[len(r.heard)-1].(*messages.CapacityReport)
+	assert.True(t, ok && !report.AcceptsWrites, "%v", r.heard)
+}
+
 func TestTurns_UsersGoFirst(t *testing.T) {
 	now := time.Unix(1000, 0)
 	for _, tc := range []struct {

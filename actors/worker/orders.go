@@ -67,6 +67,10 @@ func (w *Worker) onRaised(ctx *runtime.Context, m *raised) {
 		for _, o := range orders {
 			w.refuse(ctx, o, m.err)
 		}
+		// The new master, whose order is the first, must learn that the disk is full. It would call the worker silent.
+		if len(orders) > 0 && w.capacity != nil && !w.capacity.AcceptsWrites {
+			w.master = actor.NewPID(orders[0].from.GetAddress(), w.cfg.CoordinatorPath)
+		}
 		return
 	}
 	if w.epoch.Less(m.epoch) {
