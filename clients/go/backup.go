@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 
 	"tiercel/cluster/model"
 )
@@ -22,7 +23,7 @@ func (c *Client) Backup(ctx context.Context, sink Sink, progress func(int64)) (B
 	const op = "backup"
 	var made Backup
 	began := false
-	err := c.repeat(ctx, op, true, func(int) (bool, error) {
+	err := c.repeat(ctx, op, true, func(time.Duration) (bool, error) {
 		if began {
 			if err := sink.Restart(); err != nil {
 				return false, err

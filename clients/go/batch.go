@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -27,8 +28,8 @@ func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tie
 	k := batchCall(&WriterOptions{Prefix: "/", Tier: tier})
 	k.header.Set("Idempotency-Key", rand.Text())
 	k.header.Set("X-Checksum-Crc32c", encodeChecksum(UpdateChecksum(0, b.body)))
-	err = c.repeat(ctx, k.op, true, func(number int) (bool, error) {
-		answer, err := c.postOnce(ctx, c.patience(number), k, b.body)
+	err = c.repeat(ctx, k.op, true, func(patience time.Duration) (bool, error) {
+		answer, err := c.postOnce(ctx, patience, k, b.body)
 		if err != nil {
 			return false, err
 		}

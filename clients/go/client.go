@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptrace"
@@ -63,7 +64,8 @@ type Client struct {
 	agent   string
 	words   *strings.Replacer
 	http    *http.Client
-	met     atomic.Bool // a server has accepted a connection, so the address is right
+	met     atomic.Bool  // a server has accepted a connection, so the address is right
+	needed  atomic.Int64 // the patience that the last successful call needed; the next one begins with it
 }
 
 // New checks the options and makes a client; it does not connect. The error is
@@ -204,10 +206,11 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	u := *k.server
 	u.Path, u.RawPath = basePath+k.path, basePath+escapePath(k.path)
 	u.RawQuery = k.query.Encode()
-	if !c.met.Load() {
-		connected := func(httptrace.GotConnInfo) { c.met.Store(true) }
-		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: connected})
-	}
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+		connected.Store(true)
+		c.met.Store(true)
+	}})
 	req, err := http.NewRequestWithContext(ctx, k.method, u.String(), body)
 	if err != nil {
 		return nil, model.Errorf(model.CodeInvalidArgument, k.op, "cannot make the request: %w", err)
@@ -233,7 +236,9 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, c.transportError(ctx, k, err)
+		f := c.transportError(ctx, k, err)
+		f.stalled = connected.Load() && errors.Is(context.Cause(ctx), errStalled)
+		return nil, f
 	}
 	if c.learns {
 		c.learn()

@@ -37,6 +37,8 @@ type failure struct {
 	elsewhere bool
 	// unfit: the server is reachable but unusable.
 	unfit bool
+	// stalled: the server accepted the connection, but did not begin its answer in time.
+	stalled bool
 }
 
 func (f *failure) Error() string { return f.err.Error() }
@@ -78,7 +80,7 @@ func (e *localError) Error() string { return e.err.Error() }
 func (e *localError) Unwrap() error { return e.err }
 
 // transportError explains a request that got no answer.
-func (c *Client) transportError(ctx context.Context, k *call, err error) error {
+func (c *Client) transportError(ctx context.Context, k *call, err error) *failure {
 	op := k.op
 	var local *localError
 	if errors.As(err, &local) {

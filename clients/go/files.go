@@ -110,8 +110,8 @@ func (c *Client) delete(ctx context.Context, k *call) error {
 	whole, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	perhapsDone := false
-	return c.repeat(whole, k.op, true, func(number int) (bool, error) {
-		ctx, end := context.WithTimeoutCause(whole, c.patience(number), errStalled)
+	return c.repeat(whole, k.op, true, func(patience time.Duration) (bool, error) {
+		ctx, end := context.WithTimeoutCause(whole, patience, errStalled)
 		defer end()
 		resp, err := c.send(ctx, k)
 		if err == nil {
@@ -165,15 +165,15 @@ func (c *Client) simple(ctx context.Context, k *call, repeatable bool, use func(
 }
 
 func (c *Client) within(
-	ctx context.Context, patience time.Duration, k *call, repeatable bool, use func(*http.Response) error,
+	ctx context.Context, limit time.Duration, k *call, repeatable bool, use func(*http.Response) error,
 ) error {
-	whole, cancel := context.WithTimeout(ctx, patience)
+	whole, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return c.repeat(whole, k.op, repeatable, func(number int) (bool, error) {
+	return c.repeat(whole, k.op, repeatable, func(patience time.Duration) (bool, error) {
 		ctx := whole
 		if repeatable {
 			var end context.CancelFunc
-			ctx, end = context.WithTimeoutCause(whole, c.patience(number), errStalled)
+			ctx, end = context.WithTimeoutCause(whole, patience, errStalled)
 			defer end()
 		}
 		resp, err := c.send(ctx, k)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -45,9 +46,9 @@ func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, e
 				n++
 			}
 			g := &gathering{c: c, paths: paths[:n], yield: yield}
-			broken = c.repeat(ctx, "read files", true, func(number int) (bool, error) {
+			broken = c.repeat(ctx, "read files", true, func(patience time.Duration) (bool, error) {
 				before := len(g.paths)
-				err := g.once(ctx, number)
+				err := g.once(ctx, patience)
 				return len(g.paths) < before, err
 			})
 			if g.over {
@@ -67,8 +68,8 @@ type gathering struct {
 }
 
 // once asks for the files that are left.
-func (g *gathering) once(ctx context.Context, number int) error {
-	ctx, w := newWatch(ctx, g.c.patience(number))
+func (g *gathering) once(ctx context.Context, patience time.Duration) error {
+	ctx, w := newWatch(ctx, patience)
 	defer w.stop()
 	k := &call{op: "read files", method: http.MethodPost, path: "/batch/read"}
 	if err := k.carryJSON(api.BatchRead{Paths: g.paths}); err != nil {

@@ -66,9 +66,9 @@ func (c *Client) GetVersion(
 		c: c, op: op, path: path, version: version, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress,
 	}
 	progress(from.Bytes)
-	err := c.repeat(ctx, op, true, func(number int) (bool, error) {
+	err := c.repeat(ctx, op, true, func(patience time.Duration) (bool, error) {
 		before := d.at.Bytes
-		err := d.attempt(ctx, c.patience(number))
+		err := d.attempt(ctx, patience)
 		return d.at.Bytes > before, err
 	})
 	if err != nil {

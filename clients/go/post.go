@@ -18,8 +18,8 @@ import (
 // the same content.
 func (c *Client) post(ctx context.Context, o *WriterOptions, b *batch) (failed []FileError, broken error) {
 	k := batchCall(o)
-	broken = c.repeat(ctx, k.op, true, func(number int) (bool, error) {
-		answer, err := c.postOnce(ctx, c.patience(number), k, b.body)
+	broken = c.repeat(ctx, k.op, true, func(patience time.Duration) (bool, error) {
+		answer, err := c.postOnce(ctx, patience, k, b.body)
 		if err != nil {
 			return false, err
 		}

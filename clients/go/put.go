@@ -91,9 +91,9 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, progress 
 		src = BytesSource(content)
 	}
 	var receipt api.Receipt
-	err := c.repeat(ctx, k.op, true, func(number int) (bool, error) {
+	err := c.repeat(ctx, k.op, true, func(patience time.Duration) (bool, error) {
 		var err error
-		receipt, err = c.putOnce(ctx, c.patience(number), *k, src, progress)
+		receipt, err = c.putOnce(ctx, patience, *k, src, progress)
 		return false, finalIfSpent(err, src)
 	})
 	return receipt, err

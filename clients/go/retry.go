@@ -9,13 +9,17 @@ import (
 	"tiercel/cluster/model"
 )
 
-const maxBackOff = 5 * time.Second
+const (
+	maxBackOff = 5 * time.Second
+	// maxStalls is after how many stalled attempts a call may give up without having tried every server.
+	maxStalls = 5
+)
 
 var errStalled = errors.New("no byte moved in time")
 
-// An attempt is one try of a call; number starts at 1. progress is true if it did work that the next one need not
-// repeat.
-type attempt func(number int) (progress bool, err error)
+// An attempt is one try of a call, which may stand still for patience. progress is true if it did work that the next
+// one need not repeat.
+type attempt func(patience time.Duration) (progress bool, err error)
 
 // repeat tries each server in turn, with a pause between rounds. It stops on success, on a permanent error, or after
 // Options.Timeout without progress. An attempt that may have taken effect is retried only if repeatable is set.
@@ -23,10 +27,12 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 	var failingSince time.Time
 	var last *failure // of an attempt that was answered
 	pause, elsewhere := c.backOff, 0
+	needed, stalls := max(firstPatience, time.Duration(c.needed.Load())), 0
 	for number := 1; ; number++ {
 		began := time.Now()
-		progress, err := try(number)
+		progress, err := try(min(c.timeout, max(needed, c.patience(number))))
 		if err == nil {
+			c.needed.Store(int64(min(needed, 2*time.Since(began))))
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -49,11 +55,14 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		now := time.Now()
 		switch {
 		case progress: // some time before now
-			failingSince, pause, elsewhere = now, c.backOff, 0
+			failingSince, pause, elsewhere, stalls = now, c.backOff, 0, 0
 		case failingSince.IsZero():
 			failingSince = began
 		}
-		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() {
+		if f.stalled { // the whole cluster may be slow, and each repeat adds to its load
+			needed, stalls = min(c.timeout, 2*needed), stalls+1
+		}
+		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() && stalls < maxStalls {
 			elsewhere++
 			c.onRetry(err, 0)
 			continue

@@ -22,7 +22,7 @@ const (
 	// commands have ended by then.
 	learnAfter = time.Second
 	// firstPatience bounds the first attempt at a server that does not answer while there
-	// are others. It doubles each time all were tried.
+	// are others. It doubles after each stalled attempt, and at least each time all were tried.
 	firstPatience = 5 * time.Second
 )
 
@@ -149,7 +149,7 @@ func (c *Client) learn() {
 	})
 }
 
-// patience is how long attempt number may stand still before another server is tried.
+// patience is the least time that attempt number may stand still before another server is tried.
 func (c *Client) patience(number int) time.Duration {
 	n := c.servers.count()
 	if n == 1 {
