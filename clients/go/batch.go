@@ -20,9 +20,15 @@ type BatchFile struct {
 
 // PutBatch stores files of less than 8 MiB together with one request, and returns those that were refused. Unlike a
 // Writer it sends an idempotency key, so a repeat stores no file twice. After an error any of the files may be stored.
+// The paths must differ.
 func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tier) (refused []FileError, err error) {
-	b := &batch{}
+	b, seen := &batch{}, map[string]bool{}
 	for _, f := range files {
+		if seen[f.Path] {
+			return nil, model.Errorf(model.CodeInvalidArgument, "write "+f.Path,
+				"the batch has this path twice; a repeat could store the older content over the newer")
+		}
+		seen[f.Path] = true
 		b.add(f)
 	}
 	k := batchCall(&WriterOptions{Prefix: "/", Tier: tier})
