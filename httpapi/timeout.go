@@ -7,24 +7,21 @@ import (
 )
 
 // sharedTimeout gives requests that begin at about the same time one context, so that they need no timer each.
-type sharedTimeout struct{ current atomic.Pointer[timedContext] }
-
-type timedContext struct {
-	context.Context
-	cancel context.CancelFunc // never called: its timer or the server ends it
+type sharedTimeout struct {
+	current atomic.Pointer[context.Context]
 }
 
 // after returns a context that ends between d and d+d/32 after now.
 func (t *sharedTimeout) after(base context.Context, now time.Time, d time.Duration) context.Context {
 	if c := t.current.Load(); c != nil {
-		if deadline, _ := c.Deadline(); deadline.Sub(now) >= d {
-			return c.Context
+		if deadline, _ := (*c).Deadline(); deadline.Sub(now) >= d {
+			return *c
 		}
 	}
-	c := &timedContext{}
-	c.Context, c.cancel = context.WithDeadline(base, now.Add(d+d/32))
-	t.current.Store(c)
-	return c.Context
+	c, cancel := context.WithDeadline(base, now.Add(d+d/32))
+	context.AfterFunc(c, cancel) // no single request may end it
+	t.current.Store(&c)
+	return c
 }
 
 // sharedContext is call.context for frequent requests that leave no work behind which must be cancelled. All users of

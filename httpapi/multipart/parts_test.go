@@ -33,7 +33,7 @@ func (s *pagedStore) List(_ context.Context, req *messages.List) (*messages.List
 			page.Next = page.Files[n-1].Path
 			break
 		}
-		page.Files = append(page.Files, &messages.ListedFile{Path: path})
+		page.Files = append(page.Files, &messages.ListedFile{Path: path, Row: &messages.FileRow{Version: 1}})
 	}
 	return page, s.listErr
 }

@@ -26,7 +26,14 @@ func (p *putter) groups(items iter.Seq2[local, error]) iter.Seq2[[]local, error]
 	return func(yield func([]local, error) bool) {
 		var group []local
 		size := int64(0)
-		for item := range items { // the walk notes its own failures and yields no error
+		for item, err := range items {
+			if err == nil {
+				err = p.claim(item)
+			}
+			if err != nil {
+				p.tally.fail(item.name, err)
+				continue
+			}
 			p.o.Progress.Found(1, item.size)
 			if item.stream || item.size > groupedFile || model.CheckPath(item.target) != nil {
 				if !yield([]local{item}, nil) {
@@ -45,6 +52,17 @@ func (p *putter) groups(items iter.Seq2[local, error]) iter.Seq2[[]local, error]
 			yield(group, nil)
 		}
 	}
+}
+
+// claim returns an error if a file of another source has the same target.
+func (p *putter) claim(item local) error {
+	if first, taken := p.targets[item.target]; taken && first != item.name {
+		return model.Errorf(model.CodeConflict, "put", "not stored, because %s also goes to %s", first, item.target)
+	}
+	if p.targets != nil {
+		p.targets[item.target] = item.name
+	}
+	return nil
 }
 
 // group stores the files of a group that are new or changed.

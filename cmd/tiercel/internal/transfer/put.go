@@ -56,6 +56,9 @@ func Put(ctx context.Context, c *tiercel.Client, sources []string, dst string, o
 			return t.summary(ctx), nil
 		}
 	}
+	if len(sources) > 1 {
+		p.targets = make(map[string]string)
+	}
 	w := &walker{follow: o.Follow, tally: t}
 	_ = forEach(run, o.Jobs, p.groups(w.all(sources, dst)), func(items []local) { // groups yields no error
 		p.group(run, items)
@@ -71,6 +74,7 @@ type putter struct {
 	o       PutOptions
 	tally   *tally
 	clashes *clashes
+	targets map[string]string // local name by target; nil with one source, whose targets all differ
 }
 
 func isDirectory(name string) bool {

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -196,4 +197,15 @@ func TestPut_StopsWhenInterrupted(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, sum.Stopped, "interrupted")
 	assert.Less(t, sum.Files, int64(len(tree())))
+}
+
+func TestPut_TwoSourcesDoNotOverwriteEachOther(t *testing.T) {
+	s, sources := clienttest.New(t), []string{t.TempDir() + "/.", t.TempDir() + "/."}
+	for _, dir := range sources {
+		require.NoError(t, os.WriteFile(dir+"/same", []byte(dir), 0o600))
+	}
+	sum, err := Put(t.Context(), newClient(t, s), sources, "/q/", PutOptions{Jobs: 1, Progress: Silent{}})
+	require.NoError(t, err)
+	assert.EqualValues(t, 1, sum.Files)
+	assert.Contains(t, fmt.Sprintf("%+v", sum), "also goes to /q/same")
 }
