@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -39,7 +40,7 @@ type pipe struct {
 // newPipe starts to read r in the background, until r or ctx ends.
 func newPipe(ctx context.Context, r io.Reader) *pipe {
 	p := &pipe{quiet: pipeQuiet, changed: make(chan struct{})}
-	go p.fill(r)
+	go p.fill(ctx, r)
 	context.AfterFunc(ctx, func() { p.end(ctx.Err()) }) // r may be silent, and cannot be interrupted
 	return p
 }
@@ -69,7 +70,7 @@ func (p *pipe) notify() {
 	p.changed = make(chan struct{})
 }
 
-func (p *pipe) fill(r io.Reader) {
+func (p *pipe) fill(ctx context.Context, r io.Reader) {
 	buffer := make([]byte, 256<<10)
 	for {
 		n, err := r.Read(buffer)
@@ -85,15 +86,17 @@ func (p *pipe) fill(r io.Reader) {
 			<-changed
 			p.mu.Lock()
 		}
-		p.window = append(p.window, buffer[:n]...)
-		p.notify()
 		over := p.err != nil
+		if !over { // a reader that has seen the error gets no more bytes
+			p.window = append(p.window, buffer[:n]...)
+			p.notify()
+		}
 		p.mu.Unlock()
 		if over {
 			return
 		}
 		if err != nil {
-			p.end(err)
+			p.end(cmp.Or(ctx.Err(), err))
 			return
 		}
 	}
