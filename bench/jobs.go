@@ -12,7 +12,7 @@ import (
 	"tiercel/internal/procs"
 )
 
-// besideJobs measures the p99 of durable PUTs at rest and beside background work, by turns.
+// besideJobs measures the p99 of durable PUTs at rest and beside background work.
 type besideJobs struct {
 	out     io.Writer
 	cluster *procs.Cluster
@@ -26,7 +26,7 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 	flags := newFlags("jobs")
 	binary := flags.String("binary", "bin/tiercel", "the server `program`")
 	parent := flags.String("data-dir", "", "where to put the temporary data `directory`; it needs 5 GiB")
-	flags.IntVar(&b.rounds, "rounds", minRounds, "each with one turn at rest and one beside the work")
+	flags.IntVar(&b.rounds, "rounds", 2*minRounds, "turns of half a second at rest, and as many beside the work")
 	flags.Var(&b.limit, "limit", "`bytes` a second of a scrub or a rebalance")
 	if err := parse(flags, arguments); err != nil {
 		return err
@@ -40,7 +40,7 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	b.cluster, err = procs.Start(procs.Options{
-		Binary: *binary, Dir: dir, Nodes: 3, Args: []string{"--disk-type", "ssd", "--capacity", "4GiB"},
+		Binary: *binary, Dir: dir, Nodes: 3, Args: []string{"--disk-type", "ssd", "--capacity", "2GiB"},
 	})
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 		return err
 	}
 	fmt.Fprintf(w, "%s\n| beside | p99 at rest, ms | p99 beside it, ms | ratio |\n|---|--:|--:|--:|\n", machine())
-	if err := errors.Join(b.compare("snapshot", b.besideSnapshot), b.job("scrub")); err != nil {
+	if err := errors.Join(b.compare("snapshot", b.snapshot), b.compare("scrub", b.job)); err != nil {
 		return err
 	}
 	empty, err := b.cluster.Add()
@@ -60,7 +60,7 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 	if err := empty.WaitReady(procs.Patience); err != nil {
 		return err
 	}
-	return b.job("rebalance")
+	return b.compare("rebalance", b.job)
 }
 
 func (b *besideJobs) call(method, path, body string, into any) error {
@@ -72,8 +72,8 @@ func (b *besideJobs) call(method, path, body string, into any) error {
 func (b *besideJobs) fill() error {
 	err := b.call("PUT", "/cluster/config", `{"rebalance":{"automatic":false,"spread":0.02}}`, nil)
 	for _, l := range []loop{
-		{count: 128, op: put(newFileSet("/bench/large/", 8<<20, 1, 4))},
-		{count: 500, op: putBatch(newFileSet("/bench/small/", 16, 1, 64), 1000)},
+		{count: 256, op: put(newFileSet("/bench/large/", 8<<20, 3, 4))},
+		{count: 400, op: putBatch(newFileSet("/bench/small/", 16, 1, 64), 1000)},
 	} {
 		if err == nil {
 			l.connections = 2
@@ -88,77 +88,81 @@ func (b *besideJobs) run(l loop) (measurement, error) {
 	return l.runWithoutFailures()
 }
 
-// turn returns the p99 of PUTs of 4 KiB on 16 connections.
-func (b *besideJobs) turn(length time.Duration) (time.Duration, error) {
+// turn returns the p99 of PUTs of 4 KiB on 16 connections, in milliseconds.
+func (b *besideJobs) turn() (float64, error) {
 	b.turns++
 	m, err := b.run(loop{
-		connections: 16, duration: length, first: b.turns << 32, op: put(newFileSet("/bench/put/", 4<<10, 1, 64)),
+		connections: 16, duration: 500 * time.Millisecond, first: b.turns << 32,
+		op: put(newFileSet("/bench/put/", 4<<10, 1, 64)),
 	})
-	return m.P99, err
+	return 1e3 * m.P99.Seconds(), err
 }
 
-// jobTurn is about as long as a snapshot of the filled catalog takes.
-const jobTurn = 600 * time.Millisecond
-
-func (b *besideJobs) compare(name string, busyTurn func() (time.Duration, error)) error {
-	var rest, busy, ratios []float64
-	for range b.rounds {
-		time.Sleep(jobTurn / 2) // work of the last turn ends
-		before, err := b.turn(jobTurn)
+// turnsWhile returns the sorted results of at most b.rounds turns, each begun while running was true.
+func (b *besideJobs) turnsWhile(running func() bool) (p99s []float64, err error) {
+	for len(p99s) < b.rounds && running() {
+		p99, err := b.turn()
 		if err != nil {
-			return err
+			return nil, err
 		}
-		beside, err := busyTurn()
-		if err != nil {
-			return err
-		}
-		rest, busy = append(rest, 1e3*before.Seconds()), append(busy, 1e3*beside.Seconds())
-		ratios = append(ratios, float64(beside)/float64(before))
+		p99s = append(p99s, p99)
 	}
-	slices.Sort(rest)
-	slices.Sort(busy)
-	r := ratioOf(ratios)
-	fmt.Fprintf(b.out,
-		"| %s | %.1f | %.1f | %.2f (%.2f–%.2f) |\n", name, median(rest), median(busy), r.Median, r.Low, r.High)
+	if len(p99s) == 0 {
+		return nil, errors.New("the work ended before it could be measured")
+	}
+	slices.Sort(p99s)
+	return p99s, nil
+}
+
+func (b *besideJobs) compare(name string, beside func(name string) ([]float64, error)) error {
+	rest, err := b.turnsWhile(func() bool { return true })
+	if err != nil {
+		return err
+	}
+	busy, err := beside(name)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	fmt.Fprintf(b.out, "| %s | %.1f (worst %.1f) | %.1f (worst %.1f of %d turns) | %.2f |\n",
+		name, median(rest), slices.Max(rest), median(busy), slices.Max(busy), len(busy), median(busy)/median(rest))
 	return nil
 }
 
-// besideSnapshot asks for a backup, which begins with a snapshot on the master.
-func (b *besideJobs) besideSnapshot() (time.Duration, error) {
+// snapshot asks for a backup, which takes a snapshot on the master, verifies it and sends it.
+func (b *besideJobs) snapshot(string) ([]float64, error) {
 	backedUp := make(chan error, 1)
 	go func() {
 		_, err := b.run(loop{connections: 1, count: 1, op: fetch("/api/v1/storage/cluster/backup")})
 		backedUp <- err
 	}()
-	p99, err := b.turn(jobTurn)
-	return p99, errors.Join(err, <-backedUp)
+	p99s, err := b.turnsWhile(func() bool { return len(backedUp) == 0 })
+	return p99s, errors.Join(err, <-backedUp)
 }
 
-// job starts a job, and lets it run only during the busy turns.
-func (b *besideJobs) job(kind string) error {
+// job starts a job, and measures from its first progress on.
+func (b *besideJobs) job(kind string) ([]float64, error) {
 	var job struct {
 		JobID    string `json:"job_id"`
+		State    string
 		Progress struct {
 			DoneBytes int64 `json:"done_bytes"`
 		}
 	}
 	limit := fmt.Sprintf(`{"bandwidth_limit_bytes_per_second":%d}`, int64(b.limit))
 	if err := b.call("POST", "/cluster/"+kind, limit, &job); err != nil {
-		return err
+		return nil, err
 	}
 	path := "/cluster/jobs/" + job.JobID
-	steer := func(verb string) error { return b.call("POST", path+"/"+verb, "", nil) }
-	if err := steer("pause"); err != nil {
-		return err
+	running := func() bool { return b.call("GET", path, "", &job) == nil && job.State == "running" }
+	procs.Until(20*time.Second, func() bool { return !running() || job.Progress.DoneBytes > 0 })
+	before := job.Progress.DoneBytes
+	p99s, err := b.turnsWhile(running)
+	if running() {
+		err = errors.Join(err, b.call("POST", path+"/cancel", "", nil))
 	}
-	err := b.compare(kind, func() (time.Duration, error) {
-		if err := steer("resume"); err != nil {
-			return 0, fmt.Errorf("the %s may have ended; lower --limit or --rounds: %w", kind, err)
-		}
-		time.Sleep(jobTurn / 2) // the workers begin
-		p99, err := b.turn(jobTurn)
-		return p99, errors.Join(err, b.call("GET", path, "", &job), steer("pause"))
-	})
-	fmt.Fprintf(os.Stderr, "%s: %d MiB done\n", kind, job.Progress.DoneBytes>>20)
-	return errors.Join(err, steer("cancel"))
+	if err == nil && job.Progress.DoneBytes == before {
+		err = errors.New("the job made no progress while it was measured; raise --rounds")
+	}
+	fmt.Fprintf(os.Stderr, "%s: %d MiB meanwhile\n", kind, (job.Progress.DoneBytes-before)>>20)
+	return p99s, err
 }
