@@ -85,7 +85,7 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 		return err
 	}
 	t.At, t.Committed, t.LastWritten = end.Last, end.Committed, end.LastWritten
-	if err := t.judge(end.Conf, node.RaftID); err != nil {
+	if err := t.checkAllowed(end.Conf, node.RaftID); err != nil {
 		return err
 	}
 	// Best effort: a failure to count the loss must not block the takeover.
@@ -95,9 +95,9 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 	return nil
 }
 
-func (t *Takeover) judge(conf *raftpb.ConfState, self uint64) error {
+func (t *Takeover) checkAllowed(conf *raftpb.ConfState, self uint64) error {
 	const op = "take over"
-	if !logconf.Member(conf, self) {
+	if !logconf.Contains(conf, self) {
 		return model.Errorf(model.CodeConflict, op,
 			"this node no longer follows the log of its cluster; take over on the standby or on a voter")
 	}

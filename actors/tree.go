@@ -47,7 +47,7 @@ type Options struct {
 	HeartbeatInterval  time.Duration        // of a worker to the master; the master's is Tick × HeartbeatTicks
 	Join               []string             // rpc addresses to contact for joining
 	Discovers          bool                 // Discovered will be called with more of them
-	AppendPatience     time.Duration        // primary's timeout for a follower
+	AppendTimeout      time.Duration        // primary's timeout for a follower
 	BrakeShare         float64              // share of missing workers for the storm brake
 	ArchiveEvery       time.Duration        // between two pieces of the commit journal; 0: no archive of the catalog
 	CheckpointAfter    int                  // pieces of journal; 0: the default
@@ -79,7 +79,7 @@ func DefaultOptions() Options {
 		SnapshotEveryBytes: 64 << 20, SnapshotChunkBytes: 256 << 10, MaxVolumeBytes: 1 << 30, ReserveBytes: 256 << 20,
 		ReportEvery: time.Second, DefaultBudget: 30 * time.Second, QueueBytes: 256 << 20, UploadIdle: 2 * time.Minute,
 		VolumesOpen: 2, HashEvery: 1024, ReplicationFactor: 2, IdempotencyKeys: 10_000, Worker: &messages.WorkerRow{},
-		HeartbeatInterval: 30 * time.Second, Failover: true, AppendPatience: 1500 * time.Millisecond,
+		HeartbeatInterval: 30 * time.Second, Failover: true, AppendTimeout: 1500 * time.Millisecond,
 		BrakeShare: 0.3, HandOverAfter: 10, ArchiveEvery: 2 * time.Second, Settings: settings.Defaults(),
 		Knows: upgrade.Newest,
 	}
@@ -184,7 +184,7 @@ func (t *tree) children() []node.Child {
 				MemberPath: memberPath, DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
 				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
 				ReportEvery: opt.ReportEvery,
-				DiskBusy:    opt.DiskBusy, AppendPatience: opt.AppendPatience, Epoch: id.HighestEpoch,
+				DiskBusy:    opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: id.HighestEpoch,
 				UpdateNode: data.Dir.UpdateNode, Notices: t.notices,
 			})
 		}},

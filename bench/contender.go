@@ -111,7 +111,7 @@ func (c *contender) startWeed(dir string) error {
 	}
 	probe := loop{addr: c.addrs[0], connections: 1, count: 1, timeout: time.Minute, op: put(c.set), first: 1 << 60}
 	var last measurement
-	procs.Until(procs.Patience, func() bool {
+	procs.Until(procs.Timeout, func() bool {
 		last, err = probe.run()
 		select {
 		case <-ended:

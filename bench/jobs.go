@@ -57,7 +57,7 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := empty.WaitReady(procs.Patience); err != nil {
+	if err := empty.WaitReady(procs.Timeout); err != nil {
 		return err
 	}
 	return b.compare("rebalance", b.job)

@@ -90,7 +90,7 @@ func (b *linkBench) run(roundTrip time.Duration) error {
 func (b *linkBench) over(name string, endpoints []string, measurements ...func() error) error {
 	b.name = name
 	body := fmt.Sprintf(`{"name":"%s","prefixes":["/%[1]s/"],"endpoints":["%s"]}`, name, strings.Join(endpoints, `","`))
-	if err := b.ask("POST", "/cluster/links", body); err != nil {
+	if err := b.call("POST", "/cluster/links", body); err != nil {
 		return err
 	}
 	for _, measure := range measurements {
@@ -101,10 +101,10 @@ func (b *linkBench) over(name string, endpoints []string, measurements ...func()
 			return err
 		}
 	}
-	return b.ask("DELETE", "/cluster/links/"+name, "")
+	return b.call("DELETE", "/cluster/links/"+name, "")
 }
 
-func (b *linkBench) ask(method, path, body string) error {
+func (b *linkBench) call(method, path, body string) error {
 	return b.source.Do(b.source.Nodes[0], method, path, nil, body, nil)
 }
 
@@ -137,7 +137,7 @@ func awaitStatus(c *conn, path string, status int) error {
 }
 
 func (b *linkBench) pause() error {
-	if err := b.ask("POST", "/cluster/links/"+b.name+"/pause", ""); err != nil {
+	if err := b.call("POST", "/cluster/links/"+b.name+"/pause", ""); err != nil {
 		return err
 	}
 	defer time.Sleep(300 * time.Millisecond) // the driver stops when its heartbeat has returned

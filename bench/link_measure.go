@@ -112,12 +112,12 @@ func (b *linkBench) backlog(label string, fill loop, amount float64, unit string
 	marker, target := "/"+b.name+"/marker", newConn(b.target.Nodes[0].HTTP, time.Minute)
 	defer target.close()
 	for _, step := range []func() error{
-		func() error { return b.ask("PUT", "/files"+marker, "") },
+		func() error { return b.call("PUT", "/files"+marker, "") },
 		func() error { return b.await(b.source, "in_sync") },
 		b.pause,
-		func() error { return b.ask("DELETE", "/files"+marker, "") },
+		func() error { return b.call("DELETE", "/files"+marker, "") },
 		func() error { _, err := b.write(fill); return err },
-		func() error { return b.ask("POST", "/cluster/links/"+b.name+"/resume", "") },
+		func() error { return b.call("POST", "/cluster/links/"+b.name+"/resume", "") },
 		func() error { return awaitStatus(target, filesRoute+marker, 404) },
 	} {
 		if err := step(); err != nil {

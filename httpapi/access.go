@@ -49,7 +49,7 @@ func (c *call) authorize() error {
 			return err
 		}
 	}
-	c.who = &model.Anybody
+	c.who = &model.Anonymous
 	if tokens := c.s.cfg.Tokens; tokens != nil {
 		if c.route.needs.open {
 			c.who = nil
@@ -61,14 +61,14 @@ func (c *call) authorize() error {
 			return c.refuse(err, "unauthenticated")
 		}
 		c.who = who
-		if err := c.route.needs.judge(who); err != nil {
+		if err := c.route.needs.check(who); err != nil {
 			return c.refuse(err, "permission_denied")
 		}
 	}
 	if !c.route.needs.tenant {
 		return nil
 	}
-	return c.settleTenant()
+	return c.resolveTenant()
 }
 
 // identify reads the token of a request.
@@ -92,8 +92,8 @@ func (c *call) identify(tokens Tokens) (*model.Principal, error) {
 	return who, nil
 }
 
-// judge returns why a caller may not use a route that needs n; nil if it may.
-func (n need) judge(who *model.Principal) error {
+// check returns why a caller may not use a route that needs n; nil if it may.
+func (n need) check(who *model.Principal) error {
 	const op = "authorize"
 	if n.role == model.RoleLink && who.Role != model.RoleLink {
 		n.cluster = true // an admin of one tenant manages nothing
@@ -112,8 +112,8 @@ func (n need) judge(who *model.Principal) error {
 	return nil
 }
 
-// settleTenant checks the request's tenant against its token, and sets the tenant to use.
-func (c *call) settleTenant() error {
+// resolveTenant checks the request's tenant against its token, and sets the tenant to use.
+func (c *call) resolveTenant() error {
 	if c.h.tenant == nil && c.who.Cluster() {
 		return nil // the default tenant
 	}
@@ -135,7 +135,7 @@ func (c *call) settleTenant() error {
 // refuse counts a refusal and reports it to Config.Refused. The body of a refused request is not read.
 func (c *call) refuse(err error, reason string) error {
 	c.s.met.refusedRequests.WithLabelValues(reason).Inc()
-	c.tellRefusal(err)
+	c.reportRefusal(err)
 	if c.h.transferEncoding != nil || len(c.h.contentLength) > 0 && string(c.h.contentLength) != "0" {
 		c.closeAfter()
 	}

@@ -155,7 +155,7 @@ func TestAccess_EveryRouteLetsInExactlyTheRolesOfTheTable(t *testing.T) {
 // 'tiercel token create' says so to who makes one (access.Entry.Remark).
 func TestAccess_AnAdminOfATenantMayDoWhatReadWriteMay(t *testing.T) {
 	for _, rt := range New(Config{}, newFake()).routes {
-		assert.Equal(t, rt.needs.judge(testBearers["acme-rw"]) == nil, rt.needs.judge(testBearers["acme-admin"]) == nil,
+		assert.Equal(t, rt.needs.check(testBearers["acme-rw"]) == nil, rt.needs.check(testBearers["acme-admin"]) == nil,
 			"%s %s", rt.method, rt.pattern)
 	}
 	for key, who := range allowed {

@@ -50,7 +50,7 @@ func (c *call) listAffected() error {
 	if err != nil {
 		return err
 	}
-	c.sayConsistency(reply.Unchecked)
+	c.setConsistencyHeader(reply.Unchecked)
 	out := api.AffectedFileList{Files: []api.AffectedFile{}}
 	for _, f := range reply.Files {
 		out.Files = append(out.Files, api.AffectedFile{

@@ -86,7 +86,7 @@ func (c *call) action() *Action {
 	if c.s.cfg.Audit == nil || !c.route.needs.audited || c.who == nil || c.withdrawn {
 		return nil
 	}
-	a := c.asked()
+	a := c.auditAction()
 	a.Subject, a.Outcome, a.Status = c.subject(), Done, c.ctx.Response.StatusCode()
 	if len(c.said) > 0 {
 		a.Body = withoutSecrets(c.said[:min(len(c.said), maxAuditedBodyBytes)])
@@ -97,8 +97,8 @@ func (c *call) action() *Action {
 	return a
 }
 
-// asked returns the part of an Action that is known before the answer: caller and route.
-func (c *call) asked() *Action {
+// auditAction returns the part of an Action that is known before the answer: caller and route.
+func (c *call) auditAction() *Action {
 	a := &Action{
 		At: c.start.UTC(), RequestID: withoutSecrets(c.id), Method: c.route.method,
 		Route: plainPattern(c.route.pattern),
@@ -112,14 +112,14 @@ func (c *call) asked() *Action {
 	return a
 }
 
-// tellRefusal reports a call whose caller is refused to Config.Refused, unless audit reports it. It repeats nothing of
-// the request but its id, so that a refused caller cannot choose what is logged.
-func (c *call) tellRefusal(err error) {
+// reportRefusal reports a call whose caller is refused to Config.Refused, unless audit reports it. It repeats nothing
+// of the request but its id, so that a refused caller cannot choose what is logged.
+func (c *call) reportRefusal(err error) {
 	if c.s.cfg.Refused == nil || c.who != nil && c.route.needs.audited {
 		return
 	}
 	e := clientError(err)
-	a := c.asked()
+	a := c.auditAction()
 	a.Outcome, a.Status, a.Detail = string(e.Code), statuses[e.Code].status, withoutSecrets([]byte(e.Message))
 	c.s.cfg.Refused(*a)
 }

@@ -12,19 +12,19 @@ import (
 	"tiercel/cluster/model"
 )
 
-// told is what a server with tokens told of, each apart.
-type told struct{ done, refused []Action }
+// auditTrail is what a server with tokens told of, each apart.
+type auditTrail struct{ done, refused []Action }
 
-func telling(t *testing.T) (*world, *told) {
-	heard := &told{}
+func withAuditTrail(t *testing.T) (*world, *auditTrail) {
+	received := &auditTrail{}
 	return guarded(t, Config{
-		Audit:   func(a Action) { heard.done = append(heard.done, a) },
-		Refused: func(a Action) { heard.refused = append(heard.refused, a) },
-	}), heard
+		Audit:   func(a Action) { received.done = append(received.done, a) },
+		Refused: func(a Action) { received.refused = append(received.refused, a) },
+	}), received
 }
 
 func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T) {
-	w, heard := telling(t)
+	w, received := withAuditTrail(t)
 	refusals := 0
 	for _, rt := range append(w.server.routes, w.server.stray(noRoute)) {
 		key := rt.method + " " + plainPattern(rt.pattern)
@@ -34,7 +34,7 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 			method, url = "GET", "http://tiercel/nowhere"
 		}
 		for _, caller := range callers {
-			*heard = told{}
+			*received = auditTrail{}
 			var headers []string
 			if caller.secret != "" {
 				headers = []string{"Authorization: Bearer " + caller.secret}
@@ -42,16 +42,16 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 			status := w.do(method, url, nil, headers...).status
 			name := key + " by " + caller.letter + caller.secret
 			if status != 401 && status != 403 {
-				assert.Empty(t, heard.refused, name)
+				assert.Empty(t, received.refused, name)
 				continue
 			}
 			refusals++
-			all := append(heard.refused, heard.done...)
+			all := append(received.refused, received.done...)
 			if !assert.Len(t, all, 1, "not told, or told twice: %s", name) {
 				continue
 			}
 			a := all[0]
-			assert.Equal(t, rt.needs.audited && status == 403, len(heard.done) == 1,
+			assert.Equal(t, rt.needs.audited && status == 403, len(received.done) == 1,
 				"%s: a known token that would manage is in the log of actions", name)
 			assert.Equal(t, status, a.Status, name)
 			assert.Equal(t, map[int]string{401: "unauthenticated", 403: "permission_denied"}[status], a.Outcome, name)
@@ -72,20 +72,20 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 }
 
 func TestRefused_AnotherTenantIsToldAlthoughTheAnswerIsThatThereIsNone(t *testing.T) {
-	w, heard := telling(t)
+	w, received := withAuditTrail(t)
 	require.Equal(t, 404, w.get("/a", "Authorization: Bearer umbrella", "X-Tenant-ID: acme").status)
-	require.Len(t, heard.refused, 1)
-	a := heard.refused[0]
+	require.Len(t, received.refused, 1)
+	a := received.refused[0]
 	assert.Equal(t, "umbrella", a.Name)
 	assert.Equal(t, "umbrella", a.Tenant)
 	assert.Equal(t, "not_found", a.Outcome)
 	assert.Equal(t, 404, a.Status)
 	assert.Contains(t, a.Detail, `"acme"`, "which one was asked for")
 	// What is not there, or was not understood, is no refusal of who sent it.
-	*heard = told{}
+	*received = auditTrail{}
 	assert.Equal(t, 404, w.get("/a", "Authorization: Bearer umbrella").status)
 	assert.Equal(t, 400, w.get("/a", "Authorization: Bearer umbrella", "X-Tenant-ID: Not A Tenant").status)
-	assert.Equal(t, told{}, *heard)
+	assert.Equal(t, auditTrail{}, *received)
 }
 
 // Who is refused must have no say in what is kept: neither how much, nor a secret.
@@ -99,16 +99,16 @@ func TestRefused_NothingThatWasSentIsRepeated(t *testing.T) {
 		"another tenant":    {"Authorization: Bearer acme-rw", "X-Tenant-ID: umbrella"},
 		"its request id":    {"X-Request-Id: " + secret},
 	} {
-		w, heard := telling(t)
+		w, received := withAuditTrail(t)
 		w.do("PUT", fileURL+"/"+secret+strings.Repeat("/hunter2", 100)+"?x="+secret, bodyOf("hunter3"), headers...)
-		require.Len(t, heard.refused, 1, name)
-		line, err := json.Marshal(heard.refused[0])
+		require.Len(t, received.refused, 1, name)
+		line, err := json.Marshal(received.refused[0])
 		require.NoError(t, err)
 		for _, sent := range []string{secret[len("tiercel_"):], "hunter2", "hunter3"} {
 			assert.NotContains(t, string(line), sent, name)
 		}
 		assert.Less(t, len(line), 1<<10, name)
-		assert.Equal(t, basePath+"/files/{path}", heard.refused[0].Route, name)
-		assert.NotEmpty(t, heard.refused[0].Detail, "%s: why", name)
+		assert.Equal(t, basePath+"/files/{path}", received.refused[0].Route, name)
+		assert.NotEmpty(t, received.refused[0].Detail, "%s: why", name)
 	}
 }

@@ -16,8 +16,8 @@ import (
 )
 
 func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
-	var heard []Action
-	w := guarded(t, Config{Audit: func(a Action) { heard = append(heard, a) }})
+	var received []Action
+	w := guarded(t, Config{Audit: func(a Action) { received = append(received, a) }})
 	api := "http://tiercel" + basePath
 	send := func(method, path, body, token string) reply {
 		var from io.Reader
@@ -46,7 +46,7 @@ func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
 		status                                             int
 	}
 	var got []line
-	for _, a := range heard {
+	for _, a := range received {
 		assert.Equal(t, "r-1", a.RequestID)
 		assert.False(t, a.At.IsZero())
 		assert.NotEmpty(t, a.Remote)
@@ -69,8 +69,8 @@ func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
 }
 
 func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T) {
-	heard := make(chan Action, 100) // a stream tells at its end
-	w := guarded(t, Config{Audit: func(a Action) { heard <- a }})
+	received := make(chan Action, 100) // a stream tells at its end
+	w := guarded(t, Config{Audit: func(a Action) { received <- a }})
 	w.gw.license, w.gw.backup.content = &messages.LicenseInfo{Level: "free"}, []byte("snapshot")
 	managed := 0
 	for _, rt := range w.server.routes {
@@ -83,7 +83,7 @@ func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T)
 			}
 			managed++
 			select {
-			case a := <-heard:
+			case a := <-received:
 				assert.Equal(t, who, a.Name, key)
 				assert.Equal(t, plainPattern(rt.pattern), a.Route)
 				assert.Equal(t, who == "all-ro", a.Outcome == "permission_denied", key)
@@ -92,36 +92,36 @@ func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T)
 			}
 		}
 	}
-	assert.Empty(t, heard, "nothing else is")
+	assert.Empty(t, received, "nothing else is")
 	assert.Greater(t, managed, 20)
 }
 
 // What is not known of a query may be anything; of what is known, only the beginning is repeated.
 func TestAudit_OfAQueryOnlyWhatIsKnownIsRepeated(t *testing.T) {
-	var heard []Action
-	w := guarded(t, Config{Audit: func(a Action) { heard = append(heard, a) }})
+	var received []Action
+	w := guarded(t, Config{Audit: func(a Action) { received = append(received, a) }})
 	w.do("DELETE", storageURL+"/cluster/workers/n-2?force=true&password=hunter2&hunter3", nil,
 		"Authorization: Bearer all-admin")
-	require.Len(t, heard, 1)
-	assert.Equal(t, basePath+"/cluster/workers/n-2?force=true&…&…", heard[0].Subject)
+	require.Len(t, received, 1)
+	assert.Equal(t, basePath+"/cluster/workers/n-2?force=true&…&…", received[0].Subject)
 }
 
 func TestAudit_WithoutAuthenticationAnybodyIsNamed(t *testing.T) {
-	var heard []Action
-	w := inMemory(t, Config{Audit: func(a Action) { heard = append(heard, a) }})
+	var received []Action
+	w := inMemory(t, Config{Audit: func(a Action) { received = append(received, a) }})
 	require.Equal(t, 202, w.do("POST", "http://tiercel"+basePath+"/cluster/scrub", nil).status)
-	require.Len(t, heard, 1)
-	assert.Equal(t, "anybody", heard[0].Name)
+	require.Len(t, received, 1)
+	assert.Equal(t, "anybody", received[0].Name)
 }
 
 func TestAudit_ABodyIsRepeatedOnlyInItsBeginning(t *testing.T) {
-	var heard []Action
-	w := inMemory(t, Config{Audit: func(a Action) { heard = append(heard, a) }})
+	var received []Action
+	w := inMemory(t, Config{Audit: func(a Action) { received = append(received, a) }})
 	long := append([]byte(`{"who":"`), bytes.Repeat([]byte("x"), 10_000)...)
 	require.Equal(t, 400,
 		w.do("POST", "http://tiercel"+basePath+"/cluster/scrub", bytes.NewReader(append(long, `"}`...))).status)
-	require.Len(t, heard, 1)
-	assert.Len(t, heard[0].Body, maxAuditedBodyBytes)
+	require.Len(t, received, 1)
+	assert.Len(t, received[0].Body, maxAuditedBodyBytes)
 }
 
 // Whatever somebody sends by mistake where no token belongs, the log has none.
@@ -140,17 +140,17 @@ func TestAudit_NoTokenIsWrittenDownWhereverItWasSent(t *testing.T) {
 		"what is known is there": {"/cluster/workers/n-1/drain?dry_run=true", "", "",
 			"/cluster/workers/n-1/drain?dry_run=true"},
 	} {
-		var heard []Action
-		w := guarded(t, Config{Audit: func(a Action) { heard = append(heard, a) }})
+		var received []Action
+		w := guarded(t, Config{Audit: func(a Action) { received = append(received, a) }})
 		headers := []string{admin}
 		if c.header != "" {
 			headers = append(headers, c.header)
 		}
 		w.do("POST", storageURL+c.path, bodyOf(c.body), headers...)
-		require.Len(t, heard, 1, name)
-		line, err := json.Marshal(heard[0])
+		require.Len(t, received, 1, name)
+		line, err := json.Marshal(received[0])
 		require.NoError(t, err)
 		assert.NotContains(t, string(line), secret[len("tiercel_"):], name)
-		assert.Contains(t, heard[0].Subject, c.want, name)
+		assert.Contains(t, received[0].Subject, c.want, name)
 	}
 }

@@ -24,11 +24,11 @@ type backupStream struct {
 	total uint64
 	rest  []byte
 
-	route *route
-	start time.Time
-	id    string
-	told  *Action // for the audit log, at the end; nil: there is none
-	done  bool
+	route  *route
+	start  time.Time
+	id     string
+	action *Action // for the audit log, at the end; nil: there is none
+	done   bool
 }
 
 // backup answers GET /cluster/backup with the whole catalog at one log index, in the
@@ -62,7 +62,7 @@ func (c *call) backup() error {
 	h.Set("X-Cluster-ID", made.ClusterId)
 	h.Set("Cache-Control", "no-store")
 	c.ctx.Response.SetStatusCode(fasthttp.StatusOK)
-	st.told = c.action()
+	st.action = c.action()
 	c.streaming = true
 	c.ctx.Response.SetBodyStream(st, int(st.total))
 	return nil
@@ -101,13 +101,13 @@ func (st *backupStream) Close() error {
 	st.done = true
 	if len(st.rest) > 0 || st.at < st.total {
 		st.s.met.cutResponses.Inc()
-		if st.told != nil {
-			st.told.Outcome, st.told.Detail = string(model.CodeUnavailable),
+		if st.action != nil {
+			st.action.Outcome, st.action.Detail = string(model.CodeUnavailable),
 				fmt.Sprintf("the answer was cut after %d of %d bytes", st.at-uint64(len(st.rest)), st.total)
 		}
 	}
-	if st.told != nil {
-		st.s.cfg.Audit(*st.told)
+	if st.action != nil {
+		st.s.cfg.Audit(*st.action)
 	}
 	st.route.metrics.observe(fasthttp.StatusOK, time.Since(st.start))
 	st.s.inFlight.Add(-1)
@@ -119,21 +119,21 @@ func (c *call) learnArchive(a *api.ClusterStatus, r *messages.ClusterStatusReply
 	if r.Unchecked || a.State == "no_master" {
 		return
 	}
-	ctx, cancel := c.context(debtPatience)
+	ctx, cancel := c.context(debtTimeout)
 	defer cancel()
-	told, err := ask[*messages.DescribeArchiveReply](ctx, c.s.gw, &messages.DescribeArchive{})
-	if err != nil || told.IntervalMs == 0 {
+	reply, err := ask[*messages.DescribeArchiveReply](ctx, c.s.gw, &messages.DescribeArchive{})
+	if err != nil || reply.IntervalMs == 0 {
 		return
 	}
 	a.Archive = &api.StatusArchive{
-		CheckpointIndex: told.CheckpointIndex, CheckpointBytes: int64(told.CheckpointBytes),
-		CheckpointAt: timeOf(told.CheckpointUnixMs), JournalIndex: told.JournalIndex,
-		LagSeconds: float64(told.LagMs) / 1000, StoredBytes: int64(told.StoredBytes),
+		CheckpointIndex: reply.CheckpointIndex, CheckpointBytes: int64(reply.CheckpointBytes),
+		CheckpointAt: timeOf(reply.CheckpointUnixMs), JournalIndex: reply.JournalIndex,
+		LagSeconds: float64(reply.LagMs) / 1000, StoredBytes: int64(reply.StoredBytes),
 	}
-	if told.Failure != "" {
-		a.Archive.Failure = &told.Failure
+	if reply.Failure != "" {
+		a.Archive.Failure = &reply.Failure
 		warn(a, warning.ArchiveFailing.Newf(
 			"if every voter were lost now, changes of the last %.0f seconds would be found only under /lost+found: %s",
-			a.Archive.LagSeconds, told.Failure))
+			a.Archive.LagSeconds, reply.Failure))
 	}
 }

@@ -65,7 +65,7 @@ func (c *call) postBatch() error {
 		err = c.s.gw.PutBatch(ctx, &model.BatchRequest{Tenant: req.tenant, Size: req.size, Next: in.next}, a.add)
 	}
 	b.close()
-	if lost := a.spool.settle(); err == nil {
+	if lost := a.spool.finish(); err == nil {
 		err = lost
 	}
 	if err != nil {

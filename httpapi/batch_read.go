@@ -59,7 +59,7 @@ func (c *call) readFiles() error {
 		return err
 	}
 	for _, f := range st.ahead {
-		c.sayConsistency(f.unchecked())
+		c.setConsistencyHeader(f.unchecked())
 	}
 	st.tar, st.buf = tar.NewWriter(&st.out), crowdedPieces.Get().(*[]byte)
 	h := &c.ctx.Response.Header

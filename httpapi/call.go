@@ -170,7 +170,7 @@ func (c *call) fail(err error) {
 		c.s.cfg.Logger.Error("http request failed", "request_id", string(c.id),
 			"route", c.route.pattern, "code", string(e.Code), "error", err.Error())
 	}
-	c.sayConsistency(e.Details[model.DetailConsistency] == model.ConsistencyUnchecked)
+	c.setConsistencyHeader(e.Details[model.DetailConsistency] == model.ConsistencyUnchecked)
 	c.scratch = appendError(c.scratch[:0], e, c.id)
 	writeError(&c.ctx.Response, e, c.scratch)
 }

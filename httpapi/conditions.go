@@ -78,10 +78,10 @@ func (w *writeConditions) resolveDate(ctx context.Context, gw Gateway, tenant, p
 	return nil
 }
 
-// foresee returns precondition_failed if the conditions do not hold now, so that the body need not be sent. The catalog
-// still checks them at the commit. It refuses nothing if the file's state is uncertain, or if the write has an
+// precheck returns precondition_failed if the conditions do not hold now, so that the body need not be sent. The
+// catalog still checks them at the commit. It refuses nothing if the file's state is uncertain, or if the write has an
 // idempotency key: an earlier attempt may be why the conditions no longer hold.
-func (w *writeConditions) foresee(ctx context.Context, gw Gateway, req *model.PutRequest) error {
+func (w *writeConditions) precheck(ctx context.Context, gw Gateway, req *model.PutRequest) error {
 	if w.message() == nil || req.IdempotencyKey != "" {
 		return nil
 	}
@@ -148,9 +148,9 @@ const (
 	failed
 )
 
-// judge evaluates the conditions against a row in the order of RFC 9110, 13.2.2.
+// evaluate evaluates the conditions against a row in the order of RFC 9110, 13.2.2.
 // Dates are compared in whole seconds, as Last-Modified is sent.
-func (c *readConditions) judge(row *messages.FileRow) verdict {
+func (c *readConditions) evaluate(row *messages.FileRow) verdict {
 	modified := lastModified(row)
 	switch {
 	case c.match.given && !c.match.matches(row, false):

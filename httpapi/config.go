@@ -24,9 +24,9 @@ type Config struct {
 	// MasterTerm returns the term in which this node is the master, or 0; nil: it never is. Only the master has the
 	// metrics of the cluster.
 	MasterTerm func() uint64
-	// ScrapePatience is how long a scrape of the master waits for new figures of the cluster before it shows the
+	// ScrapeTimeout is how long a scrape of the master waits for new figures of the cluster before it shows the
 	// previous ones. Default 250 ms.
-	ScrapePatience time.Duration
+	ScrapeTimeout time.Duration
 	// Tracer gets a span for each sampled request of the API and of S3; nil: tracing is off.
 	Tracer trace.Tracer
 	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
@@ -105,7 +105,7 @@ func (c Config) withDefaults() Config {
 	if c.MasterTerm == nil {
 		c.MasterTerm = func() uint64 { return 0 }
 	}
-	orInt(&c.ScrapePatience, 250*time.Millisecond)
+	orInt(&c.ScrapeTimeout, 250*time.Millisecond)
 	orInt(&c.MaxHeaderBytes, 24<<10)
 	orInt(&c.MaxConnections, DefaultMaxConnections)
 	orInt(&c.MaxConnectionsPerIP, 1024)

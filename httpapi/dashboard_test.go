@@ -51,7 +51,7 @@ func TestOrigin_OtherSitesCannotUseTheWellKnownS3Key(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	refuse := func(r *fasthttp.Response, _ error) { r.SetStatusCode(403) }
-	go inMemory(t, Config{}).server.ServeBeside(ln, "s3", func(*fasthttp.RequestCtx) {}, refuse)
+	go inMemory(t, Config{}).server.ServeProtocol(ln, "s3", func(*fasthttp.RequestCtx) {}, refuse)
 	for origin, want := range map[string]int{"": 200, "http://localhost:3000": 200, "https://evil.example": 403} {
 		req, err := http.NewRequest("POST", "http://"+ln.Addr().String()+"/bucket", nil)
 		require.NoError(t, err)

@@ -9,24 +9,24 @@ import (
 	"tiercel/messages"
 )
 
-// debtPatience is how long the status waits for the master's replication figures.
-const debtPatience = time.Second
+// debtTimeout is how long the status waits for the master's replication figures.
+const debtTimeout = time.Second
 
 // learnDebt replaces the estimate from the catalog rows with the master's figures, if they arrive in time.
 func (c *call) learnDebt(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 	if a.Replication == nil || r.Unchecked || a.State == "no_master" {
 		return
 	}
-	ctx, cancel := c.context(debtPatience)
+	ctx, cancel := c.context(debtTimeout)
 	defer cancel()
-	told, err := ask[*messages.DescribeReplicationReply](ctx, c.s.gw, &messages.DescribeReplication{})
+	reply, err := ask[*messages.DescribeReplicationReply](ctx, c.s.gw, &messages.DescribeReplication{})
 	if err != nil {
 		return
 	}
 	d := &api.StatusReplication{
-		DebtBytes: noDebt(), OldestDebtSeconds: new(float64), PendingOperations: int64(told.PendingOperations),
+		DebtBytes: noDebt(), OldestDebtSeconds: new(float64), PendingOperations: int64(reply.PendingOperations),
 	}
-	for _, t := range told.Tiers {
+	for _, t := range reply.Tiers {
 		d.DebtBytes[strconv.Itoa(int(t.Tier))] = int64(t.DebtBytes)
 		*d.OldestDebtSeconds = max(*d.OldestDebtSeconds, t.OldestDebtSeconds)
 	}

@@ -36,7 +36,7 @@ func (c *call) listEvents() error {
 		}
 		a.Events = append(a.Events, e)
 	}
-	c.sayConsistency(unchecked)
+	c.setConsistencyHeader(unchecked)
 	return c.answerValue(a)
 }
 

@@ -58,11 +58,11 @@ func TestExplain_TellsATenantItsOwnPlacementAndNoSumsOverOthers(t *testing.T) {
 	r := w.do("GET", explainURL+"?path=/models/m&size=5", nil, acme)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assertDescribed(t, doc, "Explanation", r.body)
-	for _, told := range []string{
+	for _, reported := range []string{
 		`"tier_reason":"the path begins with /models/"`, `"choice":["n-1"]`, `"members":["n-1"]`, `"decision":"`,
 		`"end_bytes":null`,
 	} {
-		assert.Contains(t, string(r.body), told)
+		assert.Contains(t, string(r.body), reported)
 	}
 	for _, hidden := range []string{`"terms"`, `"score"`, `"detail"`, `"open_volumes":[{`} {
 		assert.NotContains(t, string(r.body), hidden)

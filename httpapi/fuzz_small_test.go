@@ -117,8 +117,8 @@ func FuzzConditions(f *testing.F) {
 		}
 		if c, err := parseReadConditions(&h); !refused(t, err) {
 			_ = c.rangeHolds(row)
-			require.False(t, match == "" && unmodified == "" && c.judge(row) == failed, "failed by nothing")
-			require.False(t, noneMatch == "" && modified == "" && c.judge(row) == notModified,
+			require.False(t, match == "" && unmodified == "" && c.evaluate(row) == failed, "failed by nothing")
+			require.False(t, noneMatch == "" && modified == "" && c.evaluate(row) == notModified,
 				"not modified since nothing")
 		}
 		w, err := readWriteConditions(&h, mayCreate)

@@ -38,7 +38,7 @@ func (c *call) sendFile(tenant, path string) error {
 	if err != nil {
 		return err
 	}
-	version, err := versionAsked(c.query)
+	version, err := requestedVersion(c.query)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (c *call) sendFile(tenant, path string) error {
 		if err != nil {
 			return err
 		}
-		c.sayConsistency(stat.Unchecked)
+		c.setConsistencyHeader(stat.Unchecked)
 		err = c.sendVersion(ctx, &source{gw: c.s.gw, tenant: tenant, path: path, row: stat.Row}, &cond)
 		if !errors.Is(err, errVersionGone) {
 			return err
@@ -86,7 +86,7 @@ func (c *call) getReceipt(ctx context.Context, tenant, path string, version uint
 		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm}}
 	c.scratch = r.append(c.scratch[:0])
 	c.answerJSON(fasthttp.StatusOK)
-	c.sayConsistency(stat.Unchecked)
+	c.setConsistencyHeader(stat.Unchecked)
 	c.versionHeaders(stat.Row)
 	return nil
 }
@@ -95,7 +95,7 @@ func (c *call) getReceipt(ctx context.Context, tenant, path string, version uint
 // ask. Nothing is set before the first piece of content is there.
 func (c *call) sendVersion(ctx context.Context, src *source, cond *readConditions) error {
 	row := src.row
-	switch cond.judge(row) {
+	switch cond.evaluate(row) {
 	case failed:
 		return model.Errorf(model.CodePreconditionFailed, "get", "the file is not the version that was asked for")
 	case notModified:

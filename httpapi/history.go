@@ -78,7 +78,7 @@ const fullSoon = 3 * 24 * time.Hour
 
 // learnForecast adds to a status when the disks will be full, if the history tells.
 func (c *call) learnForecast(a *api.ClusterStatus) {
-	ctx, cancel := c.context(debtPatience)
+	ctx, cancel := c.context(debtTimeout)
 	defer cancel()
 	kept, err := c.s.gw.History(ctx)
 	if err != nil || a.Capacity == nil {

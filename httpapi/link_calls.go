@@ -15,8 +15,8 @@ import (
 const (
 	// linkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
 	linkTurns = 24
-	// linkTurnPatience is how long such a call waits for its turn.
-	linkTurnPatience = 20 * time.Second
+	// linkTurnTimeout is how long such a call waits for its turn.
+	linkTurnTimeout = 20 * time.Second
 )
 
 // linkExchange is one call of another cluster. It holds its memory until the answer is sent. A call with much content
@@ -120,7 +120,7 @@ func (x *linkExchange) takeTurn() error {
 		return nil
 	case <-x.s.base.Done():
 		return x.s.base.Err()
-	case <-time.After(linkTurnPatience):
+	case <-time.After(linkTurnTimeout):
 		x.s.batches.refused.Store(time.Now().UnixNano()) // the node is crowded now, and cuts stalled transfers
 		return model.Errorf(model.CodeOverloaded, "link", "this node is busy with other transfers of links; try again")
 	}
@@ -147,7 +147,7 @@ func (c *call) auditLinkCall(asked *messages.LinkCall, failed error) {
 		detail = "the other cluster changes the roles or settings of the link"
 	}
 	if detail != "" && c.s.cfg.Audit != nil {
-		a := c.asked()
+		a := c.auditAction()
 		a.Subject, a.Detail = withoutSecrets([]byte(clip(name))), detail
 		a.Outcome = cmp.Or(string(model.CodeOf(failed)), Done)
 		c.s.cfg.Audit(*a)

@@ -51,8 +51,8 @@ func newLinkAmount(b *messages.LinkBacklog) api.LinkAmount {
 	return api.LinkAmount{Files: int64(b.GetFiles()), Bytes: int64(b.GetBytes())}
 }
 
-// linksPatience is how long status and metrics wait for the links.
-const linksPatience = time.Second
+// linksTimeout is how long status and metrics wait for the links.
+const linksTimeout = time.Second
 
 // knownLinks returns the links, or none if no master answers soon.
 func (s *Server) knownLinks() []*messages.LinkStatus {
@@ -62,7 +62,7 @@ func (s *Server) knownLinks() []*messages.LinkStatus {
 	if ready, _ := s.gw.Ready(); !ready {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.base, linksPatience)
+	ctx, cancel := context.WithTimeout(s.base, linksTimeout)
 	defer cancel()
 	all, _ := s.cfg.Links.List(ctx) // the status reports a missing master by itself
 	return all

@@ -53,13 +53,13 @@ func onLinks(serve func(linkRequest, context.Context) error, known ...string) fu
 		}
 		ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 		defer cancel()
-		return blameLink(serve(linkRequest{c, c.s.cfg.Links, name, params}, ctx))
+		return asLinkConfigError(serve(linkRequest{c, c.s.cfg.Links, name, params}, ctx))
 	}
 }
 
-// blameLink turns the errors that a link's token or endpoints cause into invalid_argument. With their own codes, a
-// client would doubt its own token, or try other nodes of this cluster for minutes.
-func blameLink(err error) error {
+// asLinkConfigError turns the errors that a link's token or endpoints cause into invalid_argument. With their own
+// codes, a client would doubt its own token, or try other nodes of this cluster for minutes.
+func asLinkConfigError(err error) error {
 	switch code := model.CodeOf(err); {
 	case code == model.CodeUnauthenticated || code == model.CodePermissionDenied:
 		return model.Errorf(model.CodeInvalidArgument, "link",

@@ -134,7 +134,7 @@ func TestLinks_FilesArePagedAcrossBothStates(t *testing.T) {
 
 func TestLinks_StatusAndMetricsShowTroubleAndDoNotWaitForAMaster(t *testing.T) {
 	links := &fakeLinks{}
-	w := inMemory(t, Config{Links: links, MasterTerm: func() uint64 { return 1 }, ScrapePatience: longEnough})
+	w := inMemory(t, Config{Links: links, MasterTerm: func() uint64 { return 1 }, ScrapeTimeout: longEnough})
 	status := &messages.ClusterStatusReply{State: "healthy"}
 	w.gw.status = func() (*messages.ClusterStatusReply, error) { return status, nil }
 	shown := string(w.do("GET", storageURL+"/cluster/status", nil).body) +

@@ -32,7 +32,7 @@ func (c *call) listPage(req *messages.List) (*messages.ListReply, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.sayConsistency(reply.Unchecked)
+	c.setConsistencyHeader(reply.Unchecked)
 	return reply, nil
 }
 

@@ -61,7 +61,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if admitted, reason := l.admit(c); admitted != nil {
 			return admitted, nil
 		} else {
-			l.turnAway(c, reason)
+			l.refuseConn(c, reason)
 		}
 	}
 }
@@ -98,8 +98,8 @@ func (l *listener) admit(c net.Conn) (*conn, string) {
 	return wrapped, ""
 }
 
-// turnAway sends a refusal and closes c, without holding up Accept.
-func (l *listener) turnAway(c net.Conn, reason string) {
+// refuseConn sends a refusal and closes c, without holding up Accept.
+func (l *listener) refuseConn(c net.Conn, reason string) {
 	l.met.refusedConnections.WithLabelValues(reason).Inc()
 	select {
 	case l.refusing <- struct{}{}:

@@ -31,18 +31,18 @@ func unreadable(ctx *fasthttp.RequestCtx, err error) *model.Error {
 	case own == nil:
 	case e.Code != model.CodeDeadlineExceeded:
 		own.linger.Store(true)
-	case neverAsked(ctx.Conn()):
+	case closedUnused(ctx.Conn()):
 		_ = own.Close() // before fasthttp writes an answer
 		return nil
 	}
 	return e
 }
 
-// neverAsked reports whether a connection ends before the first byte of a request. Clients open
+// closedUnused reports whether a connection ends before the first byte of a request. Clients open
 // connections in advance, and would take an answer for that of their next request.
-func neverAsked(c net.Conn) bool {
+func closedUnused(c net.Conn) bool {
 	if secret, ok := c.(*secretConn); ok {
-		return !secret.asked
+		return !secret.gotRequest
 	}
 	own := connOf(c)
 	return own != nil && !own.sawBytes.Load()
@@ -64,7 +64,7 @@ func protocolError(err error) *model.Error {
 
 // malformations translates fasthttp's errors. Most have no type, so they are matched by text; a test fails if a new
 // release changes one. The client's input is never quoted, because it may hold a secret.
-var malformations = []worded{
+var malformations = []errorText{
 	{"missing required host header", "the Host header is missing or empty; HTTP/1.1 needs one"},
 	{"too many host headers", "the Host header is given more than once"},
 	{"duplicate content-length", "Content-Length is given more than once"},
@@ -98,10 +98,10 @@ func malformation(text string) string {
 	return "the request is malformed, or ended early"
 }
 
-type worded struct{ text, means string }
+type errorText struct{ text, means string }
 
 // brokenBodies translates errors in the framing of a body.
-var brokenBodies = []worded{
+var brokenBodies = []errorText{
 	{errFraming.Error(), "its framing is many times its content"},
 	{"empty hex number", "a chunk does not begin with its size, in hexadecimal"},
 	{"too large hex number", "a chunk's size is too large"},
@@ -118,7 +118,7 @@ func brokenBody(err error) string {
 	return ""
 }
 
-func meaning(text string, of []worded) string {
+func meaning(text string, of []errorText) string {
 	// Ignore the quoted client input, which could match any entry.
 	said, _, _ := strings.Cut(text, `"`)
 	for _, m := range of {

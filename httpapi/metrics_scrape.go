@@ -56,7 +56,7 @@ func (s *Server) scraper(reg *prometheus.Registry) fasthttp.RequestHandler {
 
 // ofMaster returns a collector that has series only while this node is the master.
 func ofMaster[T any](s *Server, read func(context.Context) *T, families []metrics.Family[*T]) prometheus.Collector {
-	source := &metrics.OfMaster[T]{Term: s.cfg.MasterTerm, Patience: s.cfg.ScrapePatience, Read: func() *T {
+	source := &metrics.OfMaster[T]{Term: s.cfg.MasterTerm, Timeout: s.cfg.ScrapeTimeout, Read: func() *T {
 		ctx, cancel := context.WithTimeout(s.base, readingTimeout)
 		defer cancel()
 		return read(ctx)

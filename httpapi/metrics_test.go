@@ -14,10 +14,10 @@ import (
 
 func TestMetrics_CountingARequestAllocatesNothing(t *testing.T) {
 	m := newMetrics(prometheus.NewRegistry())
-	s3 := m.beside("s3")
+	s3 := m.forProtocol("s3")
 	var ctx fasthttp.RequestCtx
 	ctx.Error("<Error><Code>NoSuchKey</Code></Error>", 404)
-	assert.Zero(t, testing.AllocsPerRun(999, func() { s3[methodIndex(&ctx)].observeBeside(&ctx, time.Second) }))
+	assert.Zero(t, testing.AllocsPerRun(999, func() { s3[methodIndex(&ctx)].observeProtocol(&ctx, time.Second) }))
 	assert.Equal(t, 1000.0, valueOf(m.errors.WithLabelValues("s3", "GET", "NoSuchKey")))
 }
 
@@ -59,7 +59,7 @@ func (*troubledMaster) Ask(_ context.Context, request messages.Headed) (messages
 
 func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 	scrape := func(master *troubledMaster, query string) string {
-		s := New(Config{MasterTerm: func() uint64 { return 1 }, ScrapePatience: longEnough}, master)
+		s := New(Config{MasterTerm: func() uint64 { return 1 }, ScrapeTimeout: longEnough}, master)
 		var ctx fasthttp.RequestCtx
 		ctx.Request.SetRequestURI("http://tiercel/metrics")
 		assert.NoError(t, s.routeOf("GET", []byte("/metrics")).serve(&call{s: s, ctx: &ctx, query: []byte(query)}))

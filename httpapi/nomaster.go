@@ -15,19 +15,19 @@ import (
 // roleUnknown is the role of every worker while there is no master.
 const roleUnknown = "unknown"
 
-// masterPatience bounds how long a request that changes nothing waits for a master, if this node knows of none. An
+// masterTimeout bounds how long a request that changes nothing waits for a master, if this node knows of none. An
 // election takes less.
-const masterPatience = time.Second
+const masterTimeout = time.Second
 
 // askMaster sends a read-only request to the master. If there is no master, it fails quickly with no_master and the
 // reason.
 func askMaster[R any](c *call, ask func(context.Context) (R, error)) (R, error) {
 	ready, why := c.s.gw.Ready()
-	patience := c.s.cfg.RequestTimeout
+	timeout := c.s.cfg.RequestTimeout
 	if !ready {
-		patience = min(patience, masterPatience)
+		timeout = min(timeout, masterTimeout)
 	}
-	ctx, cancel := c.context(patience)
+	ctx, cancel := c.context(timeout)
 	defer cancel()
 	reply, err := ask(ctx)
 	if code := model.CodeOf(err); !ready &&
@@ -58,7 +58,7 @@ func (c *call) lastKnown(err error) (*messages.ClusterStatusReply, error) {
 	if unknown != nil || len(status.Workers) == 0 {
 		return nil, err
 	}
-	c.sayConsistency(true)
+	c.setConsistencyHeader(true)
 	return status, nil
 }
 

@@ -36,9 +36,9 @@ func (p *problems) err(op string) error {
 	if len(p.list) == 0 {
 		return nil
 	}
-	told := p.list[:min(len(p.list), maxProblems)]
-	texts := make([]string, 0, len(told))
-	for _, q := range told {
+	reported := p.list[:min(len(p.list), maxProblems)]
+	texts := make([]string, 0, len(reported))
+	for _, q := range reported {
 		texts = append(texts, q.key+": "+q.text)
 	}
 	text := strings.Join(texts, "; ")
@@ -46,7 +46,7 @@ func (p *problems) err(op string) error {
 		text = fmt.Sprintf("%d problems, nothing was changed: %s", len(p.list), text)
 	}
 	e := model.Errorf(model.CodeInvalidArgument, op, "%s", text)
-	for _, q := range told {
+	for _, q := range reported {
 		if old := e.Details[q.key]; old != "" {
 			q.text = old + "; " + q.text
 		}

@@ -21,7 +21,7 @@ func (c *call) putFile() error {
 		return err
 	}
 	if (req.Size < 0 || req.Size > model.MaxExtentBytes) && c.h.expect == nil { // otherwise expectPut has done it
-		if err := cond.foresee(ctx, c.s.gw, req); err != nil {
+		if err := cond.precheck(ctx, c.s.gw, req); err != nil {
 			return err
 		}
 	}
@@ -49,7 +49,7 @@ func (c *call) expectPut() error {
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	return cond.foresee(ctx, c.s.gw, req)
+	return cond.precheck(ctx, c.s.gw, req)
 }
 
 // putTime returns the deadline of a PUT: the time for its body at the minimum rate, one pause, and the gateway's own

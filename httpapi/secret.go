@@ -28,14 +28,14 @@ func (l *secretListener) Accept() (net.Conn, error) {
 // secretConn is a connection that speaks TLS.
 type secretConn struct {
 	*tls.Conn
-	s     *Server
-	asked bool // the client has sent something above TLS; read by the goroutine that reads
+	s          *Server
+	gotRequest bool // the client has sent something above TLS; read by the goroutine that reads
 }
 
 // Read implements net.Conn.
 func (c *secretConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.asked = c.asked || n > 0
+	c.gotRequest = c.gotRequest || n > 0
 	return n, err
 }
 

@@ -85,7 +85,7 @@ func decodePatch(body []byte, old *messages.Settings) (*messages.Settings, []str
 			p.add(f.Key, "must be given: this cluster has no settings yet")
 		}
 	}
-	judgeSettings(p, s)
+	checkSettings(p, s)
 	if err := p.err("change the configuration"); err != nil {
 		return nil, nil, err
 	}
@@ -165,8 +165,8 @@ func settingKeys() (keys []string) {
 	return keys
 }
 
-// judgeSettings checks settings that must fit each other. It skips settings that are already invalid.
-func judgeSettings(p *problems, s *messages.Settings) {
+// checkSettings checks settings that must fit each other. It skips settings that are already invalid.
+func checkSettings(p *problems, s *messages.Settings) {
 	wrong := func(prefix string) bool {
 		for _, q := range p.list {
 			if strings.HasPrefix(q.key, prefix) {
@@ -199,7 +199,7 @@ func (c *call) showConfig() error {
 		return model.Errorf(model.CodeNotFound, "read the configuration",
 			"this cluster was founded before there were settings; PUT all of them with If-Match: 0")
 	}
-	c.sayConsistency(status.Unchecked)
+	c.setConsistencyHeader(status.Unchecked)
 	return c.answerConfig(s, status.License)
 }
 

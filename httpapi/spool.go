@@ -104,8 +104,8 @@ func (s *spool) fail(err error) {
 	}
 }
 
-// settle finishes writing. It returns an error if the part in the file is lost.
-func (s *spool) settle() error {
+// finish finishes writing. It returns an error if the part in the file is lost.
+func (s *spool) finish() error {
 	if s.file == nil || s.lost != nil {
 		return s.lost
 	}

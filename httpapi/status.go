@@ -91,7 +91,7 @@ func newStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 			a.StormBrake.Reason = &reason
 		}
 	}
-	judgeStatus(a)
+	setClusterState(a)
 	forgetMaster(a)
 	return a
 }
@@ -137,9 +137,9 @@ func workersOf(r *messages.ClusterStatusReply) *api.StatusWorkers {
 	return w
 }
 
-// judgeStatus sets the state to degraded if a worker is not healthy, or a disk is full while copies are missing.
+// setClusterState sets the state to degraded if a worker is not healthy, or a disk is full while copies are missing.
 // Without a master nobody counts heartbeats, so the states of the workers are unknown.
-func judgeStatus(a *api.ClusterStatus) {
+func setClusterState(a *api.ClusterStatus) {
 	switch w := a.Workers; {
 	case w == nil:
 	case a.State == "no_master":

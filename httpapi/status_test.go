@@ -25,7 +25,7 @@ func TestStatus_IsDegradedWhileADiskIsFullAndCopiesAreMissing(t *testing.T) {
 		}
 		a.Replication.DebtBytes["1"] = debt
 		warn(a, kind.Newf("n-1"))
-		judgeStatus(a)
+		setClusterState(a)
 		return a.State
 	}
 	assert.Equal(t, "degraded", state(warning.DiskFull, 1))

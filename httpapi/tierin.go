@@ -52,15 +52,15 @@ func decodeTier(body []byte, cluster *messages.ClusterRow, tier model.Tier) (*me
 			p.add(key, "unknown field%s", suggest(key, tierFields))
 		}
 	}
-	judgeTier(p, row, cluster)
+	checkTierRow(p, row, cluster)
 	if err := p.err("change tier"); err != nil {
 		return nil, err
 	}
 	return set, nil
 }
 
-// judgeTier checks the row as a whole, and against the other tiers.
-func judgeTier(p *problems, row *messages.TierRow, cluster *messages.ClusterRow) {
+// checkTierRow checks the row as a whole, and against the other tiers.
+func checkTierRow(p *problems, row *messages.TierRow, cluster *messages.ClusterRow) {
 	copies := row.Copies
 	if copies == 0 {
 		copies = copiesWanted(model.Tier(row.Tier), cluster.GetReplicationFactor())

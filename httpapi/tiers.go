@@ -92,7 +92,7 @@ func (c *call) listTiers() error {
 		}
 		out.Tiers = append(out.Tiers, a)
 	}
-	c.sayConsistency(status.Unchecked)
+	c.setConsistencyHeader(status.Unchecked)
 	return c.answerValue(out)
 }
 

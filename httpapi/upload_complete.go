@@ -42,11 +42,11 @@ func (c *call) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	patience := c.s.cfg.RequestTimeout
+	timeout := c.s.cfg.RequestTimeout
 	if len(m.sha256) > 0 {
-		patience = c.putTime(int64(m.size))
+		timeout = c.putTime(int64(m.size))
 	}
-	ctx, cancel := c.context(patience)
+	ctx, cancel := c.context(timeout)
 	defer cancel()
 	row, err := m.compose(ctx)
 	for try := 1; try < completeTries && (reasonOf(err) == "source_changed" || errors.Is(err, errVersionGone)); try++ {
@@ -198,7 +198,8 @@ func (m *completion) completed(ctx context.Context) (*messages.FileRow, error) {
 	})
 	var made *messages.ListedFile
 	for _, f := range page.GetFiles() {
-		if id, composed := f.Row.Meta[multipart.MetaUpload]; composed && f.Path == m.target && id == m.uploadAsked() {
+		if id, composed := f.Row.Meta[multipart.MetaUpload]; composed && f.Path == m.target &&
+			id == m.requestedUpload() {
 			made = f // the oldest: later ones are copies of it
 		}
 	}

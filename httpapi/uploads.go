@@ -85,8 +85,8 @@ func errNoUpload() error {
 		"there is no such upload: it was completed or aborted, or it has expired; POST /uploads begins a new one")
 }
 
-// uploadAsked returns the id in the path of the request.
-func (c *call) uploadAsked() string {
+// requestedUpload returns the id in the path of the request.
+func (c *call) requestedUpload() string {
 	id, _, _ := strings.Cut(string(c.path[len(basePath+"/uploads/"):]), "/")
 	return id
 }
@@ -97,9 +97,9 @@ func (c *call) findUpload() (*upload, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := uploadID.FindStringSubmatch(c.uploadAsked())
+	id := uploadID.FindStringSubmatch(c.requestedUpload())
 	if id == nil {
-		return nil, badTarget("%q is not an upload id; GET /uploads lists them", clip(c.uploadAsked()))
+		return nil, badTarget("%q is not an upload id; GET /uploads lists them", clip(c.requestedUpload()))
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()

@@ -33,8 +33,8 @@ func statVersion(
 	return gw.StatVersion(ctx, tenant, path, id, withVolumes)
 }
 
-// versionAsked returns the version that the query of a read names, or 0.
-func versionAsked(query []byte) (uint64, error) {
+// requestedVersion returns the version that the query of a read names, or 0.
+func requestedVersion(query []byte) (uint64, error) {
 	params, err := parseQuery(query)
 	for _, p := range params {
 		switch p.key {

@@ -237,8 +237,8 @@ func (c *call) releaseBrake() error {
 	return nil
 }
 
-// sayConsistency marks an answer that no quorum has confirmed.
-func (c *call) sayConsistency(unchecked bool) {
+// setConsistencyHeader marks an answer that no quorum has confirmed.
+func (c *call) setConsistencyHeader(unchecked bool) {
 	if unchecked {
 		c.ctx.Response.Header.Set("X-Storage-Consistency", "unchecked")
 	}

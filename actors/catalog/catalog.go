@@ -164,7 +164,7 @@ func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*message
 	if err != nil {
 		return nil, err
 	}
-	c.membersChanged = c.membersChanged || changesMembers(cmd)
+	c.membersChanged = c.membersChanged || changesLogMembers(cmd)
 	if r := cmd.GetRegisterWorker(); r != nil && result.GetCode() == "" {
 		c.registrations = append(c.registrations, r.Node)
 	}

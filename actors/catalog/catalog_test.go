@@ -74,7 +74,7 @@ func TestCatalog_ASnapshotIsTheStateOfOneMomentWhileWritesGoOn(t *testing.T) {
 	r.sessions(60)
 	m.catchUp()
 	before := m.status()
-	m.heard = nil
+	m.received = nil
 	m.ask(&messages.TakeSnapshot{})
 	m.ask(&messages.TakeSnapshot{}) // a second one is refused, not mixed in
 	for range 40 {
@@ -178,17 +178,17 @@ func TestCatalog_ASnapshotThatCannotBeHadIsToldToTheLogAndChangesNothing(t *test
 	r.sessions(30)
 	from.catchUp()
 	s := from.snapshot()
-	for name, ask := range map[string]*messages.InstallSnapshot{
+	for name, req := range map[string]*messages.InstallSnapshot{
 		"there is none of that index": {Node: "n-1", Index: s.Index + 1, Term: s.Term},
 		"it is of another term":       {Node: "n-1", Index: s.Index, Term: s.Term + 1},
 		"nobody is there":             {Node: "n-9", Index: s.Index, Term: s.Term},
 	} {
 		require.Zero(t, to.where())
-		to.ask(ask)
+		to.ask(req)
 		r.until(name, func() bool { _, ok := answer[*messages.SnapshotInstalled](to); return ok })
 		failed, _ := answer[*messages.SnapshotInstalled](to)
 		assert.NotNil(t, failed.Error, name)
-		assert.Equal(t, ask.Index, failed.Index, name)
+		assert.Equal(t, req.Index, failed.Index, name)
 	}
 	require.Zero(t, to.where())
 }
@@ -222,7 +222,7 @@ func TestCatalog_AStateThatGrewWhileASnapshotCameIsKept(t *testing.T) {
 	r.sessions(5)
 	from.catchUp()
 	third := from.snapshot()
-	to.heard = nil
+	to.received = nil
 	to.ask(lookup(third.Index))
 	to.ask(&messages.InstallSnapshot{Node: "n-1", Index: third.Index, Term: third.Term})
 	r.until("the lookup waits on", func() bool { _, ok := answer[*messages.LookupReply](to); return ok })
@@ -238,7 +238,7 @@ func TestCatalog_AfterARestartItIsFedFromItsSnapshotWhateverTheLogStillSends(t *
 	m.catchUp()
 	before := m.status()
 
-	m.heard = nil
+	m.received = nil
 	m.node.Fail("catalog")
 	r.until("it does not say where it stands", func() bool { _, ok := answer[*messages.CatalogLoaded](m); return ok })
 	loaded, _ := answer[*messages.CatalogLoaded](m)

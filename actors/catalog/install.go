@@ -15,17 +15,17 @@ import (
 // fetching is a download of the leader's snapshot. The file arrives in pieces, and replaces the local state only after
 // all of it is verified.
 type fetching struct {
-	ask    *messages.InstallSnapshot
-	number uint64 // identifies this fetch; replies to earlier ones are ignored
-	offset uint64
-	heard  time.Time
-	busy   bool // a piece is being written, or the whole verified
+	req         *messages.InstallSnapshot
+	number      uint64 // identifies this fetch; replies to earlier ones are ignored
+	offset      uint64
+	lastReplyAt time.Time
+	busy        bool // a piece is being written, or the whole verified
 }
 
 const (
-	fetchPatience = time.Second      // then a piece is asked for again
-	fetchGiveUp   = 15 * time.Second // without any piece
-	fetchPiece    = 1 << 20
+	fetchTimeout = time.Second      // then a piece is asked for again
+	fetchGiveUp  = 15 * time.Second // without any piece
+	fetchPiece   = 1 << 20
 )
 
 type fetchDue struct{ number uint64 }
@@ -49,15 +49,15 @@ func (c *Catalog) onInstallSnapshot(ctx *runtime.Context, m *messages.InstallSna
 		return
 	}
 	c.fetches++
-	c.fetch = &fetching{ask: m, number: c.fetches, heard: ctx.Now()}
-	c.askPiece(ctx)
-	ctx.After(fetchPatience, fetchDue{c.fetches})
+	c.fetch = &fetching{req: m, number: c.fetches, lastReplyAt: ctx.Now()}
+	c.requestPiece(ctx)
+	ctx.After(fetchTimeout, fetchDue{c.fetches})
 }
 
-func (c *Catalog) askPiece(ctx *runtime.Context) {
+func (c *Catalog) requestPiece(ctx *runtime.Context) {
 	f := c.fetch
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(f.ask.Node), c.cfg.Path), &messages.FetchSnapshot{
-		Header: &messages.Header{Request: f.number}, Index: f.ask.Index, Offset: f.offset,
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(f.req.Node), c.cfg.Path), &messages.FetchSnapshot{
+		Header: &messages.Header{Request: f.number}, Index: f.req.Index, Offset: f.offset,
 	})
 }
 
@@ -66,15 +66,15 @@ func (c *Catalog) onFetchDue(ctx *runtime.Context, m fetchDue) {
 	if f == nil || f.number != m.number {
 		return
 	}
-	if ctx.Now().Sub(f.heard) > fetchGiveUp && !f.busy {
+	if ctx.Now().Sub(f.lastReplyAt) > fetchGiveUp && !f.busy {
 		c.installFailed(ctx, model.Errorf(model.CodeDeadlineExceeded, "install snapshot",
-			"%s sent no piece of it for %v", f.ask.Node, fetchGiveUp))
+			"%s sent no piece of it for %v", f.req.Node, fetchGiveUp))
 		return
 	}
 	if !f.busy {
-		c.askPiece(ctx)
+		c.requestPiece(ctx)
 	}
-	ctx.After(fetchPatience, fetchDue{f.number})
+	ctx.After(fetchTimeout, fetchDue{f.number})
 }
 
 // onFetchSnapshot reads a piece of a snapshot file for another catalog.
@@ -94,14 +94,14 @@ func (c *Catalog) onFetchSnapshot(ctx *runtime.Context, m *messages.FetchSnapsho
 // onPiece writes the piece that is next in line.
 func (c *Catalog) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
 	f := c.fetch
-	if f == nil || m.Header.GetRequest() != f.number || m.Index != f.ask.Index || m.Offset != f.offset || f.busy {
+	if f == nil || m.Header.GetRequest() != f.number || m.Index != f.req.Index || m.Offset != f.offset || f.busy {
 		return
 	}
 	if err := m.Error.Err("fetch snapshot"); err != nil {
 		c.installFailed(ctx, err)
 		return
 	}
-	f.heard, f.busy = ctx.Now(), true
+	f.lastReplyAt, f.busy = ctx.Now(), true
 	fs, number := ctx.Runtime().FS(), f.number
 	ctx.Offload(func() any {
 		err := snapshot.WritePiece(fs, m.Index, m.Offset, m.Data)
@@ -121,19 +121,19 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 	}
 	f.offset += uint64(m.bytes)
 	if !m.last {
-		c.askPiece(ctx)
+		c.requestPiece(ctx)
 		return
 	}
 	f.busy = true
-	fs, ask, log, knows := ctx.Runtime().FS(), f.ask, ctx.Log(), c.cfg.Knows
+	fs, req, log, knows := ctx.Runtime().FS(), f.req, ctx.Log(), c.cfg.Knows
 	ctx.Offload(func() any {
-		if err := snapshot.Adopt(fs, ask.Index); err != nil {
+		if err := snapshot.Adopt(fs, req.Index); err != nil {
 			return &installed{number: m.number, state: &loaded{err: err}}
 		}
-		l := loadOne(fs, ask.Index, knows)
-		if l.err == nil && (l.meta.Term != ask.Term) {
+		l := loadOne(fs, req.Index, knows)
+		if l.err == nil && (l.meta.Term != req.Term) {
 			l.err = model.Errorf(model.CodeCorrupt, "install snapshot", "it is of term %d, not %d",
-				l.meta.Term, ask.Term)
+				l.meta.Term, req.Term)
 		}
 		if l.err != nil {
 			log.Error("a snapshot from the master is invalid", "error", l.err)
@@ -154,7 +154,7 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	}
 	if from := c.replacedFrom(m.state); from != 0 {
 		c.fetch = nil
-		ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.ask.Index, ReplacedFrom: from,
+		ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.req.Index, ReplacedFrom: from,
 			Error: messages.FromError(
 				model.Errorf(model.CodeStaleEpoch, "install snapshot",
 					"the master's log went on at entry %d without what is committed here, up to entry %d of term %d",
@@ -165,9 +165,9 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	if c.cat == nil || c.cat.Applied() < m.state.meta.Index {
 		c.abortSnapshot()
 		c.takeOver(ctx, m.state)
-		ctx.Log().Info("the state of the master was installed", "index", m.state.meta.Index, "from", f.ask.Node)
+		ctx.Log().Info("the state of the master was installed", "index", m.state.meta.Index, "from", f.req.Node)
 	}
-	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.ask.Index})
+	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.req.Index})
 	c.answerWaiting(ctx)
 }
 
@@ -181,7 +181,7 @@ func (c *Catalog) replacedFrom(l *loaded) uint64 {
 }
 
 func (c *Catalog) installFailed(ctx *runtime.Context, err error) {
-	index := c.fetch.ask.Index
+	index := c.fetch.req.Index
 	c.fetch = nil
 	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath),
 		&messages.SnapshotInstalled{Index: index, Error: messages.FromError(err)})

@@ -101,7 +101,7 @@ func (c *Catalog) onLoaded(ctx *runtime.Context, l *loaded) {
 		return
 	}
 	c.takeOver(ctx, l)
-	c.sayWhere(ctx)
+	c.reportLoaded(ctx)
 }
 
 // takeOver makes a verified state the current one.
@@ -112,17 +112,17 @@ func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 	if c.cfg.Loaded != nil {
 		c.cfg.Loaded(c.cat, func() *raftpb.ConfState { return c.conf })
 	}
-	c.tellMembers(ctx)
+	c.publishLogMembers(ctx)
 }
 
 func (c *Catalog) onAttach(ctx *runtime.Context) {
 	if c.cat != nil {
-		c.tellMembers(ctx) // a restarted log knows no peers, and a learner never sends first
-		c.sayWhere(ctx)
+		c.publishLogMembers(ctx) // a restarted log knows no peers, and a learner never sends first
+		c.reportLoaded(ctx)
 	}
 }
 
-func (c *Catalog) sayWhere(ctx *runtime.Context) {
+func (c *Catalog) reportLoaded(ctx *runtime.Context) {
 	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.CatalogLoaded{
 		Applied: c.cat.Applied(), Term: c.meta.Term, ConfState: c.meta.Conf, Snapshot: c.meta.Index,
 	})

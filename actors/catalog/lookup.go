@@ -99,7 +99,7 @@ func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *m
 			Kind: &messages.LookupAnswer_DescribeVolumes{DescribeVolumes: c.describeVolumes(k.DescribeVolumes)},
 		}
 	case *messages.LookupItem_QuotaStand:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_QuotaStand{QuotaStand: c.quotaStand(k.QuotaStand)}}
+		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_QuotaStand{QuotaStand: c.quotaUsage(k.QuotaStand)}}
 	case *messages.LookupItem_ListTenants:
 		return &messages.LookupAnswer{
 			Kind: &messages.LookupAnswer_ListTenants{ListTenants: c.listTenants(k.ListTenants)},

@@ -14,8 +14,8 @@ const (
 	maxDifferences = 1000
 )
 
-// quotaStand returns, for each write, its tenant's limit and usage and the bytes it would add, at the applied index.
-func (c *Catalog) quotaStand(m *messages.QuotaStand) *messages.QuotaStandReply {
+// quotaUsage returns, for each write, its tenant's limit and usage and the bytes it would add, at the applied index.
+func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 	r := &messages.QuotaStandReply{Header: messages.ReplyHeader(m.Header)}
 	for _, w := range m.Writes {
 		row, more := c.cat.Raises(w.Tenant, w.Path, w.Tier, w.Bytes)

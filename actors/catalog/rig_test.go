@@ -28,10 +28,10 @@ type rig struct {
 
 // member is one node with a catalog.
 type member struct {
-	rig    *rig
-	node   *sim.Node
-	joined bool
-	heard  []proto.Message // by its log, its coordinator, and whoever asks for the test
+	rig      *rig
+	node     *sim.Node
+	joined   bool
+	received []proto.Message // by its log, its coordinator, and whoever asks for the test
 }
 
 type actorFunc func(ctx *runtime.Context, msg any)
@@ -67,12 +67,12 @@ func newRig(t *testing.T, seed uint64, others int) *rig {
 }
 
 func (m *member) boot(rt runtime.Runtime) error {
-	m.heard = nil
+	m.received = nil
 	listen := func() runtime.Actor {
 		return actorFunc(func(_ *runtime.Context, msg any) {
 			if x, ok := msg.(proto.Message); ok {
 				if _, lifecycle := msg.(interface{ AutoReceiveMessage() }); !lifecycle {
-					m.heard = append(m.heard, x)
+					m.received = append(m.received, x)
 				}
 			}
 		})
@@ -137,7 +137,7 @@ func (m *member) catchUp() {
 // where asks the catalog for its applied index.
 func (m *member) where() uint64 {
 	m.rig.t.Helper()
-	m.heard = nil
+	m.received = nil
 	m.ask(&messages.AttachCatalog{})
 	m.rig.until("it does not load", func() bool { _, ok := answer[*messages.CatalogLoaded](m); return ok })
 	loaded, _ := answer[*messages.CatalogLoaded](m)
@@ -147,7 +147,7 @@ func (m *member) where() uint64 {
 // status is the state at or above an index; nil: no answer yet.
 func (m *member) status() *messages.ClusterStatusReply {
 	m.rig.t.Helper()
-	m.heard = nil
+	m.received = nil
 	m.ask(lookup(0))
 	m.rig.until("no answer", func() bool { _, ok := answer[*messages.LookupReply](m); return ok })
 	reply, _ := answer[*messages.LookupReply](m)
@@ -164,7 +164,7 @@ func lookup(least uint64) *messages.Lookup {
 // snapshot has one taken and returns what the log hears.
 func (m *member) snapshot() *messages.SnapshotTaken {
 	m.rig.t.Helper()
-	m.heard = nil
+	m.received = nil
 	m.ask(&messages.TakeSnapshot{})
 	m.rig.until("no snapshot", func() bool { _, ok := answer[*messages.SnapshotTaken](m); return ok })
 	taken, _ := answer[*messages.SnapshotTaken](m)
@@ -178,7 +178,7 @@ func (r *rig) until(what string, cond func() bool) {
 
 // answer is the newest message of a type that was heard.
 func answer[M proto.Message](m *member) (last M, ok bool) {
-	for _, x := range m.heard {
+	for _, x := range m.received {
 		if x, is := x.(M); is {
 			last, ok = x, true
 		}

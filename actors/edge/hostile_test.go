@@ -46,7 +46,7 @@ func startListening(t *testing.T) (*edge.Client, *live.Node) {
 	})
 	require.NoError(t, err)
 	opt := actors.DefaultOptions()
-	opt.ReserveBytes, opt.AppendPatience = 0, appendIn
+	opt.ReserveBytes, opt.AppendTimeout = 0, appendIn
 	// of the host's disk
 	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1
 	ready := make(chan struct{})

@@ -93,7 +93,7 @@ func startOn(
 	})
 	require.NoError(t, err)
 	opt := actors.DefaultOptions()
-	opt.ReserveBytes, opt.AppendPatience = 0, appendIn
+	opt.ReserveBytes, opt.AppendTimeout = 0, appendIn
 	// of the host's disk
 	opt.Settings.WarnUsedShare, opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1, 1
 	opt.License = signed.DevelopmentSet(license.Enterprise, time.Now())

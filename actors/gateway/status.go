@@ -129,7 +129,7 @@ func unreadable(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 		if row.LiveBytes <= 0 {
 			continue
 		}
-		standing := replication.StandingOf(row, func(node string) messages.WorkerState { return states[node] })
+		standing := replication.AvailabilityOf(row, func(node string) messages.WorkerState { return states[node] })
 		id := model.VolumeID(row.Id).String()
 		switch {
 		case compaction.Damaged(row):

@@ -12,8 +12,8 @@ import (
 	"tiercel/messages"
 )
 
-// peerPatience bounds the wait for the other cluster in requests that must work without it.
-const peerPatience = 2 * time.Second
+// peerTimeout bounds the wait for the other cluster in requests that must work without it.
+const peerTimeout = 2 * time.Second
 
 // Plan checks a new link without changing anything, and returns how much of this cluster it would copy.
 func (s *Service) Plan(ctx context.Context, asked *messages.LinkRow) (*messages.LinkBacklog, error) {
@@ -143,7 +143,7 @@ func (s *Service) withPeer(ctx context.Context, row *messages.LinkRow, use func(
 	if err != nil {
 		return err
 	}
-	ctx, cancel := s.cfg.Env.Timeout(ctx, peerPatience)
+	ctx, cancel := s.cfg.Env.Timeout(ctx, peerTimeout)
 	defer cancel()
 	return use(ctx, peer)
 }
@@ -254,7 +254,7 @@ func (s *Service) freshStatus(ctx context.Context, name string) (*messages.LinkS
 	if err != nil || status.Link.Dial != nil || status.Error != "" {
 		return status, err
 	}
-	before, until := status.Link.Report.AtUnixMs, s.cfg.Env.Now().Add(link.ReportEvery+peerPatience)
+	before, until := status.Link.Report.AtUnixMs, s.cfg.Env.Now().Add(link.ReportEvery+peerTimeout)
 	for s.cfg.Env.Now().Before(until) && s.cfg.Env.Sleep(ctx, pollEvery) {
 		if status, err = s.Status(ctx, name); err != nil || status.Link.Report.AtUnixMs != before {
 			return status, err

@@ -97,7 +97,8 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 		if err == nil && !proto.Equal(page.Link.Terms, terms) {
 			err = s.ends[i].merge(ctx, terms)
 		}
-		if report := (&messages.LinkReport{Peer: pages[1-i].Site, Walk: walk}); err == nil && isNews(page, report) {
+		if report := (&messages.LinkReport{Peer: pages[1-i].Site, Walk: walk}); err == nil &&
+			worthLogging(page, report) {
 			err = s.ends[i].report(ctx, report)
 		}
 	}
@@ -109,8 +110,8 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 	return err
 }
 
-// isNews reports whether a report is worth a log entry in the cluster that a page is from.
-func isNews(page *messages.LinkPage, report *messages.LinkReport) bool {
+// worthLogging reports whether a report is worth a log entry in the cluster that a page is from.
+func worthLogging(page *messages.LinkPage, report *messages.LinkReport) bool {
 	kept := proto.CloneOf(page.Link.Report)
 	if age := page.Site.NowUnixMs - kept.AtUnixMs; kept.Peer == nil || age < 0 ||
 		age >= link.ReportEvery.Milliseconds() {

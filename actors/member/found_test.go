@@ -74,9 +74,9 @@ func TestMember_AListedNodeGivesItsMasterTimeToInstallTheLicence(t *testing.T) {
 		})
 	})
 	require.NoError(t, err)
-	world.Run(licensePatience / 2)
+	world.Run(licenseTimeout / 2)
 	require.NoError(t, node.Halted())
 	require.Greater(t, refusals, 1)
-	world.Run(licensePatience)
+	world.Run(licenseTimeout)
 	require.Equal(t, model.CodeLicenseDenied, model.CodeOf(node.Halted()))
 }

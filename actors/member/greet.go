@@ -25,8 +25,8 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 	m.began, m.savedPeers = ctx.Now(), id.Peers
 	own := ctx.Runtime().Address()
 	for _, address := range slices.Concat(m.cfg.Join, id.Peers) {
-		if address != "" && address != own && !slices.Contains(m.asked, address) {
-			m.asked = append(m.asked, address)
+		if address != "" && address != own && !slices.Contains(m.greeted, address) {
+			m.greeted = append(m.greeted, address)
 		}
 	}
 	switch {
@@ -36,7 +36,7 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 	case id.SupersededBy != 0:
 		ctx.Runtime().Halt(superseded(id.SupersededBy, "another node"))
 		return
-	case id.ClusterID == "" && len(m.asked) == 0 && len(m.cfg.Join) == 0 && !m.cfg.Discovers:
+	case id.ClusterID == "" && len(m.greeted) == 0 && len(m.cfg.Join) == 0 && !m.cfg.Discovers:
 		ctx.Runtime().Halt(model.Errorf(model.CodeInvalidArgument, "join",
 			"this node was made to join a cluster and knows no node of it; name one with --join"))
 		return
@@ -70,7 +70,7 @@ func (m *Member) worker(ctx *runtime.Context, id *datadir.NodeFile) *messages.Wo
 }
 
 func (m *Member) greetAll(ctx *runtime.Context) {
-	for _, address := range slices.Concat(m.asked, m.hints) {
+	for _, address := range slices.Concat(m.greeted, m.hints) {
 		ctx.Request(ctx.Runtime().PeerAt(address, m.cfg.Path), m.greet(ctx))
 	}
 	if m.phase == joining && m.master.GetAddress() != "" {
@@ -93,8 +93,8 @@ func (m *Member) enter(ctx *runtime.Context) {
 	if m.adopting != 0 {
 		return
 	}
-	waited := now.Sub(m.began) >= greetPatience || !m.first.IsZero() && now.Sub(m.first) >= greetLinger
-	if !waited && len(m.answered) < len(m.asked) || len(m.checks) > 0 {
+	waited := now.Sub(m.began) >= greetTimeout || !m.first.IsZero() && now.Sub(m.first) >= greetLinger
+	if !waited && len(m.answered) < len(m.greeted) || len(m.checks) > 0 {
 		return
 	}
 	if m.cfg.Identity().ClusterID == "" {
@@ -109,7 +109,7 @@ func (m *Member) admitted(ctx *runtime.Context) {
 		return
 	}
 	m.phase = serving
-	m.heard = ctx.Now()
+	m.masterSeenAt = ctx.Now()
 	ctx.Send(ctx.Runtime().Local(m.cfg.NodePath), &messages.Admitted{})
 }
 
@@ -125,10 +125,10 @@ func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 	if r.ClusterId == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.Generation, r.Node) {
 		return
 	}
-	if p := m.meet(ctx, r.Node, r.Address, r.Incarnation, 0); p != nil && r.Incarnation == p.incarnation {
-		p.heard = ctx.Now()
+	if p := m.recordPeer(ctx, r.Node, r.Address, r.Incarnation, 0); p != nil && r.Incarnation == p.incarnation {
+		p.lastSeen = ctx.Now()
 	}
-	m.meetAll(ctx, r.Peers)
+	m.recordPeers(ctx, r.Peers)
 	m.caughtUp(ctx, r)
 	m.follow(ctx, r)
 	if m.first.IsZero() {
@@ -151,16 +151,16 @@ func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 // boot (0).
 func (m *Member) forUs(boot uint64) bool { return boot == 0 || boot == m.cfg.Boot }
 
-// stranger reports whether a reply comes from a node of another cluster. That does not keep this node from its own
-// cluster: addresses are given to other machines, and the list of --join can be out of date.
-func (m *Member) stranger(r *messages.GreetReply) bool {
+// fromOtherCluster reports whether a reply comes from a node of another cluster. That does not keep this node from its
+// own cluster: addresses are given to other machines, and the list of --join can be out of date.
+func (m *Member) fromOtherCluster(r *messages.GreetReply) bool {
 	own := string(m.cfg.Identity().ClusterID)
 	return own != "" && r.ClusterId != "" && r.ClusterId != own
 }
 
 // refused handles a refusal. It ends the process if trying again cannot help.
 func (m *Member) refused(ctx *runtime.Context, r *messages.GreetReply, err error) {
-	if m.stranger(r) {
+	if m.fromOtherCluster(r) {
 		if !m.answered[r.Address] {
 			ctx.Log().Warn("a node of another cluster is at an address where one of this cluster was expected; "+
 				"it is ignored. Correct --join if it names that address",
@@ -196,7 +196,7 @@ func (m *Member) follow(ctx *runtime.Context, r *messages.GreetReply) {
 	}
 	if m.phase == serving {
 		// Only the master's own announcement counts; ask for it.
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), m.cfg.CoordinatorPath), m.question())
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), m.cfg.CoordinatorPath), m.masterQuery())
 		return
 	}
 	m.master = &messages.MasterReady{
@@ -246,38 +246,38 @@ type check struct {
 
 type checkDue struct{ number uint64 }
 
-// checkPatience limits the wait for the other address to answer.
-const checkPatience = 200 * time.Millisecond
+// checkTimeout limits the wait for the other address to answer.
+const checkTimeout = 200 * time.Millisecond
 
 // onGreet decides whether another node may take part.
 func (m *Member) onGreet(ctx *runtime.Context, g *messages.Greet) {
-	if err := m.judge(ctx, g); err != nil {
+	if err := m.checkAdmission(ctx, g); err != nil {
 		ctx.Reply(m.greetReply(ctx, g, err))
 		return
 	}
 	p := m.peers[g.Node]
-	if v := m.verdict(g); v == health.Ask || v == health.Confirm {
+	if v := m.verdict(g); v == health.Probe || v == health.Confirm {
 		number := ctx.Rand() | 1
 		m.checks[number] = &check{from: ctx.Sender(), greet: g}
 		ctx.Request(ctx.Runtime().PeerAt(p.address, m.cfg.Path),
 			&messages.AreYouThere{Header: &messages.Header{Request: number}})
-		ctx.After(checkPatience, checkDue{number})
+		ctx.After(checkTimeout, checkDue{number})
 		return
 	}
-	m.welcome(ctx, ctx.Sender(), g)
+	m.acceptPeer(ctx, ctx.Sender(), g)
 }
 
 // verdict compares a greeting with what is known of its node.
 func (m *Member) verdict(g *messages.Greet) health.Verdict {
 	p := m.peers[g.Node]
 	if p == nil {
-		return health.Welcome
+		return health.Accept
 	}
-	return health.JudgeClaim(p.claim(), claimOf(g))
+	return health.CheckClaim(p.claim(), claimOf(g))
 }
 
-// judge returns why a node may not take part, or nil if it may.
-func (m *Member) judge(ctx *runtime.Context, g *messages.Greet) error {
+// checkAdmission returns why a node may not take part, or nil if it may.
+func (m *Member) checkAdmission(ctx *runtime.Context, g *messages.Greet) error {
 	const op = "join"
 	id, p := m.cfg.Identity(), m.peers[g.Node]
 	switch {
@@ -302,19 +302,19 @@ func (m *Member) judge(ctx *runtime.Context, g *messages.Greet) error {
 	return nil
 }
 
-func (m *Member) welcome(ctx *runtime.Context, to *actor.PID, g *messages.Greet) {
+func (m *Member) acceptPeer(ctx *runtime.Context, to *actor.PID, g *messages.Greet) {
 	// The node may have started again while its other address was asked.
-	if err := m.judge(ctx, g); err != nil {
+	if err := m.checkAdmission(ctx, g); err != nil {
 		ctx.Send(to, m.greetReply(ctx, g, err))
 		return
 	}
 	if m.verdict(g) == health.Confirm {
 		return // the other address has not answered; the node greets again and is judged anew
 	}
-	m.tellTerm(ctx, model.Epoch{Generation: g.Header.GetEpochGeneration(), Term: g.Header.GetEpochTerm()})
+	m.reportTerm(ctx, model.Epoch{Generation: g.Header.GetEpochGeneration(), Term: g.Header.GetEpochTerm()})
 	// A new node becomes a peer only when the master has admitted it.
-	if p := m.meet(ctx, g.Node, g.Address, g.Incarnation, g.RaftId); p != nil {
-		p.boot, p.heard = g.Boot, ctx.Now()
+	if p := m.recordPeer(ctx, g.Node, g.Address, g.Incarnation, g.RaftId); p != nil {
+		p.boot, p.lastSeen = g.Boot, ctx.Now()
 	}
 	ctx.Send(to, m.greetReply(ctx, g, nil))
 }
@@ -328,7 +328,7 @@ func (m *Member) greetReply(ctx *runtime.Context, g *messages.Greet, err error) 
 		Master: m.master.GetNode(), EpochGeneration: m.master.GetEpochGeneration(), EpochTerm: m.master.GetEpochTerm(),
 		Boot: g.Boot,
 	}
-	r.Peers, r.Roster = m.tellPeers(ctx, g)
+	r.Peers, r.Roster = m.rosterPage(ctx, g)
 	return r
 }
 
@@ -355,17 +355,17 @@ func (m *Member) onIAmHere(ctx *runtime.Context, i *messages.IAmHere) {
 				m.greetReply(ctx, c.greet, health.RestoredDisk(i.Node, m.peers[i.Node].claim(), claimOf(c.greet))))
 			return
 		}
-		m.welcome(ctx, c.from, c.greet)
+		m.acceptPeer(ctx, c.from, c.greet)
 		return
 	}
 	if p := m.peers[i.Node]; p != nil && p.ping == number {
-		p.latency, p.ping, p.heard = ctx.Now().Sub(p.pingAt), 0, ctx.Now()
+		p.latency, p.ping, p.lastSeen = ctx.Now().Sub(p.pingAt), 0, ctx.Now()
 	}
 }
 
 func (m *Member) onCheckDue(ctx *runtime.Context, d checkDue) {
 	if c := m.checks[d.number]; c != nil {
 		delete(m.checks, d.number)
-		m.welcome(ctx, c.from, c.greet)
+		m.acceptPeer(ctx, c.from, c.greet)
 	}
 }

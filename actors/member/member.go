@@ -42,11 +42,11 @@ type Config struct {
 
 // How long the first round of greetings lasts, and limits.
 const (
-	greetPatience = time.Second            // if no node answers
-	greetLinger   = 300 * time.Millisecond // for the other answers after the first
-	greetAgain    = 500 * time.Millisecond
-	maxPeers      = 100_000
-	pingsPerBeat  = 3
+	greetTimeout = time.Second            // if no node answers
+	greetLinger  = 300 * time.Millisecond // for the other answers after the first
+	greetAgain   = 500 * time.Millisecond
+	maxPeers     = 100_000
+	pingsPerBeat = 3
 )
 
 type phase uint8
@@ -62,7 +62,7 @@ type Member struct {
 	cfg       Config
 	phase     phase
 	began     time.Time
-	asked     []string // addresses that were greeted: named by the operator, or remembered
+	greeted   []string // addresses that were greeted: named by the operator, or remembered
 	hints     []string // addresses that discovery found
 	answered  map[string]bool
 	first     time.Time // of the first answer
@@ -71,15 +71,15 @@ type Member struct {
 
 	peers          map[string]*peer // by node, this one excluded
 	master         *messages.MasterReady
-	heard          time.Time // when the master was heard last
+	masterSeenAt   time.Time // when the master was heard last
 	noMasterReason string    // why there is no master, as this node's log says
 	beats          uint64
 	beatAt         time.Time // when the next heartbeat is due
 	// tickDue is when the next tick should come; zero before the first.
-	tickDue       time.Time
-	askedInterval time.Duration // between two heartbeats, as the master asks; 0 if it has not asked
-	nextAsked     int           // index of the peer that findMaster asks next
-	// greetRounds counts the calls of greetUnheard.
+	tickDue           time.Time
+	requestedInterval time.Duration // between two heartbeats, as the master asks; 0 if it has not asked
+	nextPeer          int           // index of the peer that findMaster asks next
+	// greetRounds counts the calls of greetSilent.
 	greetRounds int
 	pinged      int
 	capacity    *messages.CapacityReport
@@ -99,7 +99,7 @@ type peer struct {
 	incarnation uint64
 	boot        uint64
 	raftID      uint64
-	heard       time.Time // when it answered last
+	lastSeen    time.Time // when it answered last
 	latency     time.Duration
 	pingAt      time.Time
 	ping        uint64
@@ -164,7 +164,7 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 func (m *Member) onTick(ctx *runtime.Context) {
 	// A process that got no processor time could not receive announcements: that time does not count as silence.
 	if late := ctx.Now().Sub(m.tickDue); late > 0 && !m.tickDue.IsZero() {
-		m.heard = health.Later(m.heard, late, ctx.Now())
+		m.masterSeenAt = health.Later(m.masterSeenAt, late, ctx.Now())
 	}
 	if m.phase == serving {
 		m.serve(ctx)
@@ -187,9 +187,9 @@ func (m *Member) tickEvery() time.Duration {
 	return min(50*time.Millisecond, m.cfg.MasterInterval)
 }
 
-// meet records a node's address, incarnation and Raft id, and gives its address to the network. It returns nil for this
-// node itself, and if there are too many peers.
-func (m *Member) meet(ctx *runtime.Context, node, address string, incarnation, raftID uint64) *peer {
+// recordPeer records a node's address, incarnation and Raft id, and gives its address to the network. It returns nil
+// for this node itself, and if there are too many peers.
+func (m *Member) recordPeer(ctx *runtime.Context, node, address string, incarnation, raftID uint64) *peer {
 	if node == "" || node == string(ctx.Runtime().Node()) {
 		return nil
 	}
@@ -215,10 +215,10 @@ func (m *Member) meet(ctx *runtime.Context, node, address string, incarnation, r
 	return p
 }
 
-func (m *Member) meetAll(ctx *runtime.Context, peers []*messages.Peer) {
+func (m *Member) recordPeers(ctx *runtime.Context, peers []*messages.Peer) {
 	for _, p := range peers {
 		logged := m.rosterSync.roster.Put(p)
-		m.meet(ctx, p.Node, p.Address, p.Incarnation, p.RaftId)
+		m.recordPeer(ctx, p.Node, p.Address, p.Incarnation, p.RaftId)
 		if known := m.peers[p.Node]; logged && known != nil && known.incarnation <= p.Incarnation {
 			delete(m.moved, p.Node)
 		}

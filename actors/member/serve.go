@@ -46,7 +46,7 @@ func (m *Member) serve(ctx *runtime.Context) {
 
 // masterSilent reports whether the last announcement of a master is too long ago.
 func (m *Member) masterSilent(ctx *runtime.Context) bool {
-	return ctx.Now().Sub(m.heard) >= maxSilentIntervals*m.cfg.MasterInterval
+	return ctx.Now().Sub(m.masterSeenAt) >= maxSilentIntervals*m.cfg.MasterInterval
 }
 
 func (m *Member) onSaved(ctx *runtime.Context, s *peersSaved) {
@@ -60,22 +60,22 @@ func (m *Member) onSaved(ctx *runtime.Context, s *peersSaved) {
 
 // findMaster asks a few nodes, others each time, who the master is.
 func (m *Member) findMaster(ctx *runtime.Context) {
-	m.tellTerm(ctx, m.epoch())
-	ctx.Request(ctx.Runtime().Local(m.cfg.CoordinatorPath), m.question())
+	m.reportTerm(ctx, m.epoch())
+	ctx.Request(ctx.Runtime().Local(m.cfg.CoordinatorPath), m.masterQuery())
 	nodes := slices.Sorted(maps.Keys(m.peers))
 	for range min(3, len(nodes)) {
-		node := nodes[m.nextAsked%len(nodes)]
-		m.nextAsked++
+		node := nodes[m.nextPeer%len(nodes)]
+		m.nextPeer++
 		// By now another node may have that address: its reply says which.
 		ctx.Request(ctx.Runtime().PeerAt(m.peers[node].address, m.cfg.Path), m.greet(ctx))
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.CoordinatorPath), m.question())
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.CoordinatorPath), m.masterQuery())
 	}
-	m.greetUnheard(ctx)
+	m.greetSilent(ctx)
 }
 
-// tellTerm tells this node's log that a master of this epoch exists. If this node itself leads in an earlier term, the
-// nodes that know the later term ignore it (raftlog onMasterTerm).
-func (m *Member) tellTerm(ctx *runtime.Context, epoch model.Epoch) {
+// reportTerm tells this node's log that a master of this epoch exists. If this node itself leads in an earlier term,
+// the nodes that know the later term ignore it (raftlog onMasterTerm).
+func (m *Member) reportTerm(ctx *runtime.Context, epoch model.Epoch) {
 	if epoch.Generation == m.cfg.Identity().Generation {
 		ctx.Send(ctx.Runtime().Local(m.cfg.LogPath), &messages.MasterTerm{Term: epoch.Term})
 	}
@@ -84,13 +84,13 @@ func (m *Member) tellTerm(ctx *runtime.Context, epoch model.Epoch) {
 // greetsPerTick is how many addresses of --join are greeted each tick while no master is heard.
 const greetsPerTick = 3
 
-// greetUnheard greets, in turn, the addresses at which no node of this cluster was heard lately: those of --join first,
+// greetSilent greets, in turn, the addresses at which no node of this cluster was heard lately: those of --join first,
 // then remembered and discovered ones. An earlier greeting or its reply may have been lost, nodes may have moved, and a
 // name in --join may have another address now.
-func (m *Member) greetUnheard(ctx *runtime.Context) {
+func (m *Member) greetSilent(ctx *runtime.Context) {
 	lately := make(map[string]bool)
 	for _, p := range m.peers {
-		if !p.heard.IsZero() && ctx.Now().Sub(p.heard) < maxSilentIntervals*m.cfg.MasterInterval {
+		if !p.lastSeen.IsZero() && ctx.Now().Sub(p.lastSeen) < maxSilentIntervals*m.cfg.MasterInterval {
 			lately[p.address] = true
 		}
 	}
@@ -100,7 +100,7 @@ func (m *Member) greetUnheard(ctx *runtime.Context) {
 			return address == own || lately[address]
 		})
 	}
-	join, others := unheard(m.cfg.Join), unheard(slices.Concat(m.asked, m.hints))
+	join, others := unheard(m.cfg.Join), unheard(slices.Concat(m.greeted, m.hints))
 	for i := range min(greetsPerTick, len(join)) {
 		ctx.Request(ctx.Runtime().PeerAt(join[(m.greetRounds*greetsPerTick+i)%len(join)], m.cfg.Path), m.greet(ctx))
 	}
@@ -137,8 +137,8 @@ const (
 // beatEvery returns the time between two heartbeats: the master's setting if it is known, because the master counts
 // missing heartbeats by its own setting.
 func (m *Member) beatEvery() time.Duration {
-	if m.askedInterval > 0 {
-		return m.askedInterval
+	if m.requestedInterval > 0 {
+		return m.requestedInterval
 	}
 	return m.cfg.HeartbeatInterval
 }
@@ -153,7 +153,7 @@ func (m *Member) keepInterval(ctx *runtime.Context, askedInterval time.Duration)
 			"Set the same value on all nodes",
 			"master", askedInterval, "own", m.cfg.HeartbeatInterval)
 	}
-	m.askedInterval = askedInterval
+	m.requestedInterval = askedInterval
 	if next := ctx.Now().Add(askedInterval); next.Before(m.beatAt) {
 		m.beatAt = next
 	}
@@ -218,9 +218,9 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 		return
 	}
 	fresh := m.master == nil || m.epoch().Less(epoch) || m.master.Node != r.Node
-	m.master, m.heard, m.noMasterReason = r, ctx.Now(), ""
+	m.master, m.masterSeenAt, m.noMasterReason = r, ctx.Now(), ""
 	if r.Address != "" {
-		m.meet(ctx, r.Node, r.Address, r.Incarnation, 0)
+		m.recordPeer(ctx, r.Node, r.Address, r.Incarnation, 0)
 	}
 	m.learn(ctx, r)
 	m.passSettings(ctx, r.Cluster)
@@ -242,7 +242,7 @@ func (m *Member) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) 
 		}
 		return
 	}
-	m.meetAll(ctx, a.Peers)
+	m.recordPeers(ctx, a.Peers)
 	m.keepInterval(ctx, time.Duration(a.IntervalMs)*time.Millisecond)
 	if len(a.Candidates) > 0 {
 		ctx.Send(ctx.Runtime().Local(m.cfg.LogPath), &messages.CandidateRanks{

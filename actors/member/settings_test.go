@@ -12,13 +12,13 @@ import (
 )
 
 func TestMember_GivesTheWorkerTheNewestSettingsAndTellsThemAgain(t *testing.T) {
-	w := newTold(t, "a")
+	w := newRosterRig(t, "a")
 	rt := w.nodes["a"].Runtime()
-	var heard []uint64
+	var received []uint64
 	_, err := rt.SpawnRoot("worker", func() runtime.Actor {
 		return scripted(func(_ *runtime.Context, msg any) {
 			if s, ok := msg.(*messages.SettingsChanged); ok {
-				heard = append(heard, s.Settings.GetVersion())
+				received = append(received, s.Settings.GetVersion())
 			}
 		})
 	})
@@ -33,11 +33,11 @@ func TestMember_GivesTheWorkerTheNewestSettingsAndTellsThemAgain(t *testing.T) {
 		}
 	}
 	say(nil, 3)
-	assert.Equal(t, []uint64{0}, heard)
+	assert.Equal(t, []uint64{0}, received)
 	say(&messages.Settings{Version: 7}, 3)
-	assert.Equal(t, []uint64{0, 7}, heard)
+	assert.Equal(t, []uint64{0, 7}, received)
 	say(&messages.Settings{Version: 7}, 15)
-	assert.Equal(t, []uint64{0, 7, 7}, heard, "it may have been restarted")
+	assert.Equal(t, []uint64{0, 7, 7}, received, "it may have been restarted")
 	say(&messages.Settings{Version: 9}, 1)
-	assert.Equal(t, []uint64{0, 7, 7, 9}, heard)
+	assert.Equal(t, []uint64{0, 7, 7, 9}, received)
 }

@@ -46,19 +46,19 @@ func (m *Member) waitsFor(own string) string {
 	if len(m.answered) > 0 {
 		return "this node waits for a cluster, and so do all nodes that have answered; " + runInit
 	}
-	if len(m.asked) == 0 && !m.cfg.Discovers {
+	if len(m.greeted) == 0 && !m.cfg.Discovers {
 		return "this node waits for a cluster, and --join names no other node; " + runInit
 	}
 	reason := fmt.Sprintf("this node waits for a cluster, and no node answers. "+
-		"Check that nodes run at %v, and that they can connect to %s", slices.Concat(m.asked, m.hints), own)
+		"Check that nodes run at %v, and that they can connect to %s", slices.Concat(m.greeted, m.hints), own)
 	if slices.Contains(m.cfg.Join, own) {
 		reason += "; " + runInit
 	}
 	return reason
 }
 
-// licensePatience is how long a master may need after its start to install its --license.
-const licensePatience = 10 * time.Second
+// licenseTimeout is how long a master may need after its start to install its --license.
+const licenseTimeout = 10 * time.Second
 
 // awaitsLicense reports whether a refusal may pass by itself. The nodes of one --join list have the same --license, and
 // a single node that grows into a cluster answers them a moment before it has installed that.
@@ -70,5 +70,5 @@ func (m *Member) awaitsLicense(ctx *runtime.Context, refusal error) bool {
 	if m.admission.denied.IsZero() {
 		m.admission.denied = ctx.Now()
 	}
-	return ctx.Now().Sub(m.admission.denied) < licensePatience
+	return ctx.Now().Sub(m.admission.denied) < licenseTimeout
 }

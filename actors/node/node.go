@@ -82,18 +82,18 @@ func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged)
 			EpochTerm: m.Term, Reason: "a master is being elected",
 		})
 	}
-	n.settle(ctx)
+	n.reconcileMaster(ctx)
 }
 
 func (n *Node) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 	if n.master != nil && m.Who.Equal(n.master) {
 		n.master, n.ending = nil, false
-		n.settle(ctx)
+		n.reconcileMaster(ctx)
 	}
 }
 
-// settle stops a master tree of the wrong term, and starts the wanted one once none is running.
-func (n *Node) settle(ctx *runtime.Context) {
+// reconcileMaster stops a master tree of the wrong term, and starts the wanted one once none is running.
+func (n *Node) reconcileMaster(ctx *runtime.Context) {
 	switch {
 	case n.stopping:
 	case n.master == nil && n.wanted != 0:

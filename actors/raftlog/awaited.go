@@ -74,7 +74,7 @@ func (l *Log) awaitCommitted(ctx *runtime.Context) {
 		"they are made again when a node that has them comes back",
 		"probably_on", a.on, "committed", l.history.floor.Index, "newest_here", newest.Index)
 	// A voter with a restored disk may have voted in terms that it has forgotten, so the next term must be a new one.
-	l.history.led = false
+	l.history.hadLeader = false
 	l.raiseTerm(ctx)
 	l.history.floor = newest
 	*a = awaited{over: true}

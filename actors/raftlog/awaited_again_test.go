@@ -112,14 +112,14 @@ func TestLog_ANodeThatStartsAgainAndAgainDoesNotProlongTheWaitForEver(t *testing
 		r.world.Run(10 * rigTick)
 		r.world.HealAll()
 		clear(r.meant)
-		told := []*member{lagging} // the other one started later
+		notified := []*member{lagging} // the other one started later
 		for i := range 30 {
-			for _, m := range told {
+			for _, m := range notified {
 				m.say(knows.id, func(m *messages.RaftMessages) {
 					m.Messages, m.Committed, m.CommittedTerm, m.Last, m.LastTerm = nil, last, term, last, term
 				})
 			}
-			told = []*member{lagging, forgetful}
+			notified = []*member{lagging, forgetful}
 			if r.world.RunUntil(func() bool { return forgetful.leads() || lagging.leads() }, 10*time.Second) {
 				t.Logf("seed %d: a master after %d greetings", seed, i+1)
 				break

@@ -30,11 +30,11 @@ func TestLog_ACommittedEntryThatNoVoterInContactHasIsAwaitedAndThenGivenUp(t *te
 		knows.node.Crash(false)
 		forgetful.restoreDisk(old)
 		r.world.Run(10 * rigTick) // the logs are open
-		told := []*member{lagging}
+		notified := []*member{lagging}
 		if seed%2 == 1 {
-			told = append(told, forgetful) // so it asks for no votes before the other one does
+			notified = append(notified, forgetful) // so it asks for no votes before the other one does
 		}
-		for _, m := range told {
+		for _, m := range notified {
 			m.say(knows.id, func(m *messages.RaftMessages) {
 				m.Messages, m.Committed, m.CommittedTerm, m.Last, m.LastTerm = nil, last, term, last, term
 			})

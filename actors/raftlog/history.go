@@ -30,10 +30,10 @@ type history struct {
 	reported    map[uint64]uint64
 	helloSentAt time.Time
 	spare       bool // the leader has a quorum without this node
-	// doubt says which entries this log has lost; "" if none, or if it has fetched them again.
-	doubt      string
-	doubtSince time.Time
-	doubtUpTo  uint64 // the log had entries up to here
+	// loss says which entries this log has lost; "" if none, or if it has fetched them again.
+	loss      string
+	lossSince time.Time
+	lostUpTo  uint64 // the log had entries up to here
 	// restored says why the disk counts as restored from an older state (datadir.NodeFile.RestoredDisk). It stays set
 	// when the log is complete again, because the node may have given votes that it has forgotten.
 	restored     string
@@ -43,13 +43,13 @@ type history struct {
 	released     uint64             // the member that this leader allows to give up its log
 	passedLeadAt time.Time          // when this leader last tried to pass the lead on
 	givingUp     bool               // the log is being given up: no more messages under this Raft id
-	led          bool               // there was a leader since this node started, or its term was raised
+	hadLeader    bool               // there was a leader since this node started, or its term was raised
 }
 
 // leaver is a member that wants to give up its log.
 type leaver struct {
 	committed uint64          // newest committed entry at that time
-	spoken    map[uint64]bool // members that were heard since
+	seen      map[uint64]bool // members that were heard since
 }
 
 func (l *Log) newLeaver() *leaver { return &leaver{l.committed, make(map[uint64]bool)} }
@@ -60,9 +60,9 @@ func newHistory() history {
 	}
 }
 
-// doubtIntervals is how long a voter that has lost entries keeps out of elections. If there is still no leader after
+// abstainIntervals is how long a voter that has lost entries keeps out of elections. If there is still no leader after
 // that, the other voters are too few without it.
-const doubtIntervals = 10
+const abstainIntervals = 10
 
 // newFrame returns a message to another member without Raft messages, but with what this node knows of the log.
 func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
@@ -71,7 +71,7 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to,
 		Node: string(ctx.Runtime().Node()),
 		Term: l.state.GetTerm(), Remembered: l.history.reported[to],
-		Leaving: l.history.replaced || l.history.doubt+l.history.restored != "",
+		Leaving: l.history.replaced || l.history.loss+l.history.restored != "",
 	}
 	m.Last, m.LastTerm = l.end()
 	if term := l.termAt(l.committed); term != 0 {
@@ -100,7 +100,7 @@ func (l *Log) canSpare(ctx *runtime.Context, member uint64) bool {
 	progress := l.progress(ctx)
 	spare := logconf.Quorum(l.conf, func(id uint64) bool {
 		return id != member && (id == l.cfg.RaftID ||
-			leaver.spoken[id] && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= leaver.committed)
+			leaver.seen[id] && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= leaver.committed)
 	})
 	if spare {
 		l.history.released = member
@@ -108,15 +108,15 @@ func (l *Log) canSpare(ctx *runtime.Context, member uint64) bool {
 	return spare
 }
 
-// passLeadOn transfers the lead to another voter if the disk of this node was restored. This node can only give up its
-// log when another leader allows it.
-func (l *Log) passLeadOn(ctx *runtime.Context) {
+// transferLeadIfRestored transfers the lead to another voter if the disk of this node was restored. This node can only
+// give up its log when another leader allows it.
+func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 	d, self := &l.history, l.cfg.RaftID
 	if d.restored != "" && l.alone() && l.ownTermDone {
 		d.restored = "" // it is the only voter, so forgotten votes do no harm
 		l.noteRestored(ctx, "")
 	}
-	if d.restored == "" || ctx.Now().Sub(d.passedLeadAt) < doubtIntervals*l.interval() {
+	if d.restored == "" || ctx.Now().Sub(d.passedLeadAt) < abstainIntervals*l.interval() {
 		return
 	}
 	if d.leaving[self] == nil {
@@ -179,10 +179,10 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 		return
 	}
 	l.history.helloSentAt = now
-	var told []uint64
+	var notified []uint64
 	for _, id := range slices.Concat(l.conf.Voters, l.conf.VotersOutgoing, l.conf.Learners) {
-		if node, known := l.peers.nodes[id]; known && id != l.cfg.RaftID && !slices.Contains(told, id) {
-			told = append(told, id)
+		if node, known := l.peers.nodes[id]; known && id != l.cfg.RaftID && !slices.Contains(notified, id) {
+			notified = append(notified, id)
 			m := l.newFrame(ctx, id)
 			m.Hello = true
 			m.Alone = l.loneVoter.on
@@ -194,7 +194,7 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 // learnFrom records what another member knows of the log. It returns false if this node must not act on the message's
 // content, because its own log has lost entries.
 func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
-	w := logconf.Word{
+	w := logconf.PeerView{
 		Term: m.Term, Committed: logconf.Position{Term: m.CommittedTerm, Index: m.Committed}, Confirmed: m.Confirmed,
 		Remembered: m.Remembered,
 	}
@@ -217,21 +217,21 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	}
 	l.noteLearner(ctx, m)
 	own := l.own()
-	l.judge(ctx, m.Node, own, w)
+	l.compareWithPeer(ctx, m.Node, own, w)
 	if !m.Leads || w.Term < own.Term {
 		return true // only a leader knows whether the others are a quorum
 	}
 	l.history.spare = m.Spare
 	switch {
-	case l.history.doubt != "" && m.Spare:
-		l.giveUp(ctx, m.Node, l.history.doubt, 0)
+	case l.history.loss != "" && m.Spare:
+		l.giveUp(ctx, m.Node, l.history.loss, 0)
 		return false
 	case l.history.restored != "" && m.Spare && m.Confirmed >= l.history.startedAt:
 		// Not earlier: entries that are committed here and not there must be kept (see compare).
 		l.giveUp(ctx, m.Node, l.history.restored, 0)
 		return false
-	case l.history.doubt != "" && m.Confirmed > own.Last:
-		if ctx.Now().Sub(l.history.doubtSince) > 2*silentIntervals*l.interval() {
+	case l.history.loss != "" && m.Confirmed > own.Last:
+		if ctx.Now().Sub(l.history.lossSince) > 2*silentIntervals*l.interval() {
 			l.resetProgress(ctx, m)
 		} else { // tell the leader that this node wants to give up its log; it may allow it
 			ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), l.cfg.Path), l.newFrame(ctx, m.From))
@@ -245,7 +245,7 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 func (l *Log) noteLeaving(m *messages.RaftMessages) {
 	leaving := l.history.leaving
 	for _, x := range leaving { // sets: the order does not matter
-		x.spoken[m.From] = true
+		x.seen[m.From] = true
 	}
 	switch {
 	case !m.Leaving:
@@ -258,13 +258,13 @@ func (l *Log) noteLeaving(m *messages.RaftMessages) {
 	}
 }
 
-// judge compares this log with what another member knows of it. If entries were lost, this node fetches them again.
-// Until then it votes only for candidates that have them.
-func (l *Log) judge(ctx *runtime.Context, node string, own logconf.Own, w logconf.Word) {
+// compareWithPeer compares this log with what another member knows of it. If entries were lost, this node fetches them
+// again. Until then it votes only for candidates that have them.
+func (l *Log) compareWithPeer(ctx *runtime.Context, node string, own logconf.Own, w logconf.PeerView) {
 	d := &l.history
 	if why := logconf.Forgotten(own, w); why != "" {
-		if d.doubt == "" {
-			d.doubtSince = ctx.Now()
+		if d.loss == "" {
+			d.lossSince = ctx.Now()
 			ctx.Log().Warn(
 				"the log of this node lacks entries that it once had; was its disk restored from an older state?",
 				"reason", why, "told_by", node)
@@ -273,9 +273,9 @@ func (l *Log) judge(ctx *runtime.Context, node string, own logconf.Own, w logcon
 			d.restored = why
 			l.noteRestored(ctx, why)
 		}
-		d.doubt, d.doubtUpTo = why, max(d.doubtUpTo, w.Confirmed, w.Remembered)
-	} else if d.doubt != "" && own.Last >= d.doubtUpTo {
-		d.doubt = ""
+		d.loss, d.lostUpTo = why, max(d.lostUpTo, w.Confirmed, w.Remembered)
+	} else if d.loss != "" && own.Last >= d.lostUpTo {
+		d.loss = ""
 		ctx.Log().Info("the log of this node is complete again; it gets a new Raft id as soon as enough other voters "+
 			"are available", "index", own.Last)
 	}
@@ -307,7 +307,7 @@ func (l *Log) resetProgress(ctx *runtime.Context, m *messages.RaftMessages) {
 
 // abstains reports whether this node keeps out of elections because it has lost entries.
 func (l *Log) abstains(now time.Time) bool {
-	return l.history.doubt+l.history.restored != "" && now.Sub(l.history.doubtSince) < doubtIntervals*l.interval()
+	return l.history.loss+l.history.restored != "" && now.Sub(l.history.lossSince) < abstainIntervals*l.interval()
 }
 
 // gaveUp is the outcome of recording that the log is given up.

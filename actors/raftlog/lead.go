@@ -18,7 +18,7 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 		return
 	}
 	term := l.node.BasicStatus().GetTerm()
-	l.history.led = l.history.led || s.Lead != raft.None
+	l.history.hadLeader = l.history.hadLeader || s.Lead != raft.None
 	leading := s.RaftState == raft.StateLeader
 	if leading == l.leading && s.Lead == l.leader && term == l.term {
 		return
@@ -27,10 +27,10 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 		// A quorum has just voted for this node, so all voters count as heard now.
 		clear(l.history.leaving) // members that still want to give up their log report it again
 		for id := range l.conf.GetVoters() {
-			l.peers.heard[l.conf.Voters[id]] = ctx.Now()
+			l.peers.lastSeen[l.conf.Voters[id]] = ctx.Now()
 		}
 		for id := range l.conf.GetVotersOutgoing() {
-			l.peers.heard[l.conf.VotersOutgoing[id]] = ctx.Now()
+			l.peers.lastSeen[l.conf.VotersOutgoing[id]] = ctx.Now()
 		}
 	}
 	l.leader, l.term, l.leading = s.Lead, term, leading

@@ -79,7 +79,9 @@ func (l *Log) leaderlessReason(now time.Time) string {
 		return "the master is silent, and no other node votes; start it, or, if it is gone for good, " +
 			"let this standby take over: 'tiercel takeover --help'"
 	}
-	heard := func(id uint64) bool { return id == l.cfg.RaftID || now.Sub(l.peers.heard[id]) < l.leaderlessWindow() }
+	heard := func(id uint64) bool {
+		return id == l.cfg.RaftID || now.Sub(l.peers.lastSeen[id]) < l.leaderlessWindow()
+	}
 	if logconf.Quorum(l.conf, heard) {
 		return l.history.awaited.reason
 	}

@@ -18,11 +18,11 @@ import (
 // so it would lead even if its disk was restored from an older state. Its learners may have confirmed entries that it
 // no longer has, so it first fetches these from them.
 type loneVoter struct {
-	on       bool // it waits for its learners, and does not campaign
-	patience time.Duration
-	until    time.Time // then it campaigns without the answers that are missing
-	done     []uint64  // learners whose logs are not longer
-	behind   string    // node whose log is longer, or ""
+	on      bool // it waits for its learners, and does not campaign
+	timeout time.Duration
+	until   time.Time // then it campaigns without the answers that are missing
+	done    []uint64  // learners whose logs are not longer
+	behind  string    // node whose log is longer, or ""
 }
 
 // loneVoterIntervals is how many heartbeat intervals a lone voter waits for its learners. Gateways keep writes waiting
@@ -30,8 +30,8 @@ type loneVoter struct {
 const loneVoterIntervals = 50
 
 func (a *loneVoter) begin(now time.Time, interval time.Duration) {
-	*a = loneVoter{on: true, patience: loneVoterIntervals * interval}
-	a.until = now.Add(a.patience)
+	*a = loneVoter{on: true, timeout: loneVoterIntervals * interval}
+	a.until = now.Add(a.timeout)
 }
 
 // catchUpWithLearners is called every tick. It returns true while this node must not campaign. It campaigns when all
@@ -90,23 +90,23 @@ func (l *Log) end() (index, term uint64) {
 }
 
 // sendMissing adds to a reply the entries that a lone voter lacks, in the form in which a leader would send them.
-func (l *Log) sendMissing(ctx *runtime.Context, ask, reply *messages.RaftMessages) {
+func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessages) {
 	reply.Alone = true
-	from := logconf.Position{Term: ask.LastTerm, Index: ask.Last}
+	from := logconf.Position{Term: req.LastTerm, Index: req.Last}
 	if !from.Before(logconf.Position{Term: reply.LastTerm, Index: reply.Last}) {
 		return
 	}
-	if term := l.termAt(ask.Last); term != 0 && term != ask.LastTerm {
+	if term := l.termAt(req.Last); term != 0 && term != req.LastTerm {
 		ctx.Log().Error("the logs of the only voter and of its standby contradict each other; "+
 			"'tiercel takeover' lets one of them go on, and sets the other aside",
-			"voter", ask.Node, "entry", ask.Last, "term", term, "term_there", ask.LastTerm)
+			"voter", req.Node, "entry", req.Last, "term", term, "term_there", req.LastTerm)
 		return
 	}
-	kind, term := raftpb.MessageType_MsgApp, max(reply.Term, ask.Term)
-	m := &raftpb.Message{Type: &kind, From: &l.cfg.RaftID, To: &ask.From, Term: &term}
-	entries, err := l.storage.Entries(ask.Last+1, reply.Last+1, maxMessageBytes)
+	kind, term := raftpb.MessageType_MsgApp, max(reply.Term, req.Term)
+	m := &raftpb.Message{Type: &kind, From: &l.cfg.RaftID, To: &req.From, Term: &term}
+	entries, err := l.storage.Entries(req.Last+1, reply.Last+1, maxMessageBytes)
 	if err == nil {
-		m.Index, m.LogTerm, m.Commit, m.Entries = &ask.Last, &ask.LastTerm, &l.committed, entries
+		m.Index, m.LogTerm, m.Commit, m.Entries = &req.Last, &req.LastTerm, &l.committed, entries
 	} else {
 		kind = raftpb.MessageType_MsgSnap
 		if m.Snapshot, err = l.storage.Snapshot(); err != nil {
@@ -130,7 +130,7 @@ func (l *Log) noteLearner(ctx *runtime.Context, m *messages.RaftMessages) {
 	}
 	index, term := l.end()
 	if (logconf.Position{Term: term, Index: index}).Before(logconf.Position{Term: m.LastTerm, Index: m.Last}) {
-		a.until, a.behind = ctx.Now().Add(a.patience), m.Node
+		a.until, a.behind = ctx.Now().Add(a.timeout), m.Node
 		return
 	}
 	a.done, a.behind = append(a.done, m.From), ""
@@ -145,5 +145,5 @@ func (l *Log) loneVoterReason() string {
 	}
 	return fmt.Sprintf("this node is the only voter, and asks its standby what it has confirmed; start %s, or wait: "+
 		"without an answer this node leads after %v",
-		strings.Join(l.unanswered(), ", "), l.loneVoter.patience)
+		strings.Join(l.unanswered(), ", "), l.loneVoter.timeout)
 }

@@ -27,8 +27,8 @@ func (l *Log) progress(ctx *runtime.Context) map[uint64]*messages.LogProgress {
 			RaftId: id, Match: p.Match, Learner: kind == raft.ProgressTypeLearner, RecentlyActive: l.inContact(ctx, id),
 			CaughtUp: p.Match+caughtUpEntries >= l.committed && p.State == tracker.StateReplicate || id == l.cfg.RaftID,
 		}
-		if heard, ok := l.peers.heard[id]; ok {
-			out[id].SilentMs = ctx.Now().Sub(heard).Milliseconds()
+		if seenAt, ok := l.peers.lastSeen[id]; ok {
+			out[id].SilentMs = ctx.Now().Sub(seenAt).Milliseconds()
 		}
 	})
 	return out
@@ -46,7 +46,7 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if err := l.refuseProposal(); err != nil {
 		return err
 	}
-	if err := l.judgeVoters(m, l.progress(ctx)); err != nil {
+	if err := l.checkVoterChange(m, l.progress(ctx)); err != nil {
 		return err
 	}
 	change := logconf.Change(l.conf, m.Voters, m.Learners)
@@ -70,9 +70,9 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	return nil
 }
 
-// judgeVoters checks a change against docs/design.md "Voters": there are never fewer voters, new ones are learners that
-// have caught up, and the remaining ones in contact are a majority of the new set.
-func (l *Log) judgeVoters(m *messages.ChangeVoters, progress map[uint64]*messages.LogProgress) error {
+// checkVoterChange checks a change against docs/design.md "Voters": there are never fewer voters, new ones are learners
+// that have caught up, and the remaining ones in contact are a majority of the new set.
+func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*messages.LogProgress) error {
 	const op = "change voters"
 	if len(m.Voters) == 0 || len(m.Voters) < len(l.conf.Voters) && !m.AllowFewer {
 		return model.Errorf(model.CodeConflict, op,

@@ -18,14 +18,14 @@ const maxFrameBytes = 700 << 10
 
 // peers are the other members of the group, by Raft id.
 type peers struct {
-	nodes map[uint64]model.NodeID
-	heard map[uint64]time.Time // when each was heard last
-	sent  map[uint64]time.Time // when each was sent a snapshot that it has not confirmed
+	nodes    map[uint64]model.NodeID
+	lastSeen map[uint64]time.Time // when each was heard last
+	sent     map[uint64]time.Time // when each was sent a snapshot that it has not confirmed
 }
 
 func newPeers() peers {
 	return peers{
-		nodes: make(map[uint64]model.NodeID), heard: make(map[uint64]time.Time), sent: make(map[uint64]time.Time),
+		nodes: make(map[uint64]model.NodeID), lastSeen: make(map[uint64]time.Time), sent: make(map[uint64]time.Time),
 	}
 }
 
@@ -105,7 +105,7 @@ func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
 		return
 	}
 	l.peers.nodes[m.From] = model.NodeID(m.Node)
-	l.peers.heard[m.From] = ctx.Now()
+	l.peers.lastSeen[m.From] = ctx.Now()
 	if !l.learnFrom(ctx, m) {
 		return
 	}
@@ -156,15 +156,15 @@ func (l *Log) refusal(m *raftpb.Message) string {
 }
 
 func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
-	l.succession.hear(m, l.term, ctx.Now())
+	l.succession.observe(m, l.term, ctx.Now())
 	switch m.GetType() {
 	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat:
 		if m.GetTerm() >= l.term {
-			l.silence.heard(ctx.Now())
+			l.silence.leaderSeen(ctx.Now())
 		}
 	case raftpb.MessageType_MsgSnap:
 		if m.GetTerm() >= l.term {
-			l.silence.heard(ctx.Now())
+			l.silence.leaderSeen(ctx.Now())
 		}
 		if l.beginInstall(ctx, m) {
 			return // Raft gets the message when the catalog has the snapshot
@@ -185,7 +185,7 @@ func (l *Log) stepRaft(m *raftpb.Message) {
 // while this node was away, and its log may be a fork.
 func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint64, node string) {
 	id := l.cfg.Identity()
-	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Member(l.conf, l.cfg.RaftID) {
+	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) {
 		return
 	}
 	update := l.cfg.UpdateNode

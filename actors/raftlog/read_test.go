@@ -17,7 +17,7 @@ func (m *member) read(request uint64) {
 
 // reads are the answers to one question.
 func (m *member) reads(request uint64) (out []*messages.ReadIndexReply) {
-	for _, x := range m.heard {
+	for _, x := range m.received {
 		if r, ok := x.(*messages.ReadIndexReply); ok && r.Header.GetRequest() == request {
 			out = append(out, r)
 		}
@@ -42,7 +42,7 @@ func TestLog_AReadAfterARestartSeesAllThatWasAppliedBefore(t *testing.T) {
 		}
 		r.world.Run(100 * time.Millisecond)
 		answered := 0
-		for _, x := range m.heard {
+		for _, x := range m.received {
 			if read, ok := x.(*messages.ReadIndexReply); ok && read.Error == nil {
 				answered++
 				require.GreaterOrEqual(t, read.Index, before,

@@ -58,15 +58,15 @@ type member struct {
 	snapshots []state  // oldest first
 	every     int64    // SnapshotEveryBytes
 
-	now     state
-	behind  bool // loaded, and has applied nothing since
-	mute    bool // applies without saying so
-	broken  int  // installations of snapshots that fail
-	unheard int  // questions for and installations of snapshots that are never answered
-	heard   []proto.Message
-	leading *messages.LeadershipChanged
-	changes int                   // how often it was told who leads
-	why     *messages.MasterReady // there is no master
+	now      state
+	behind   bool // loaded, and has applied nothing since
+	mute     bool // applies without saying so
+	broken   int  // installations of snapshots that fail
+	unheard  int  // questions for and installations of snapshots that are never answered
+	received []proto.Message
+	leading  *messages.LeadershipChanged
+	changes  int                   // how often it was told who leads
+	why      *messages.MasterReady // there is no master
 }
 
 type actorFunc func(ctx *runtime.Context, msg any)
@@ -154,7 +154,7 @@ func (m *member) owner(_ *runtime.Context, msg any) {
 	case *messages.StandbyMatch:
 	case proto.Message:
 		if _, lifecycle := msg.(interface{ AutoReceiveMessage() }); !lifecycle {
-			m.heard = append(m.heard, x)
+			m.received = append(m.received, x)
 		}
 	}
 }
@@ -356,7 +356,7 @@ func (r *rig) command() uint64 {
 
 // answerLeader is the newest message of a type that a node heard.
 func answerLeader[M proto.Message](m *member) (last M, ok bool) {
-	for _, x := range m.heard {
+	for _, x := range m.received {
 		if x, is := x.(M); is {
 			last, ok = x, true
 		}

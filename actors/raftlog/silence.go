@@ -38,7 +38,7 @@ const againTicks = 6
 
 func (s *silence) began(now time.Time) { s.leaderAt = now }
 
-func (s *silence) heard(now time.Time) { s.leaderAt, s.campaignAt = now, time.Time{} }
+func (s *silence) leaderSeen(now time.Time) { s.leaderAt, s.campaignAt = now, time.Time{} }
 
 // onCandidateRanks stores the order in which voters campaign.
 func (l *Log) onCandidateRanks(m *messages.CandidateRanks) {
@@ -77,8 +77,8 @@ func (l *Log) discountDelay(now time.Time) {
 		return
 	}
 	l.silence.leaderAt = health.Later(l.silence.leaderAt, late, now)
-	for id, heard := range l.peers.heard {
-		l.peers.heard[id] = health.Later(heard, late, now)
+	for id, seenAt := range l.peers.lastSeen {
+		l.peers.lastSeen[id] = health.Later(seenAt, late, now)
 	}
 }
 
@@ -89,12 +89,12 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 	l.reportLeaderless(ctx)
 	now, s := ctx.Now(), &l.silence
 	if l.ownTermDone && !s.cutOff {
-		l.succession.ledAt = now
+		l.succession.leaderSeenAt = now
 	}
 	if l.leading || !logconf.Voter(l.conf, l.cfg.RaftID) || l.install != nil || l.ready != nil || l.loneVoter.on {
 		if l.leading {
-			s.heard(now)
-			l.passLeadOn(ctx)
+			s.leaderSeen(now)
+			l.transferLeadIfRestored(ctx)
 		}
 		return
 	}
@@ -158,5 +158,5 @@ func (l *Log) withheld(ctx *runtime.Context, m *raftpb.Message) bool {
 }
 
 func (l *Log) inContact(ctx *runtime.Context, id uint64) bool {
-	return id == l.cfg.RaftID || ctx.Now().Sub(l.peers.heard[id]) < silentIntervals*l.interval()
+	return id == l.cfg.RaftID || ctx.Now().Sub(l.peers.lastSeen[id]) < silentIntervals*l.interval()
 }

@@ -83,8 +83,8 @@ type installing struct {
 	since time.Time
 }
 
-// installPatience limits the time for one snapshot. After that Raft sends another one.
-const installPatience = 10 * time.Minute
+// installTimeout limits the time for one snapshot. After that Raft sends another one.
+const installTimeout = 10 * time.Minute
 
 // beginInstall makes the catalog fetch the snapshot that a message of the leader refers to. It returns false if Raft
 // can handle the message at once. Only one snapshot is fetched at a time; the leader repeats later ones.
@@ -155,16 +155,16 @@ func (l *Log) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 	l.node.ReportSnapshot(to, status)
 }
 
-// snapshotPatience is how long a leader waits for a follower to confirm a snapshot before Raft probes it again: the
+// snapshotTimeout is how long a leader waits for a follower to confirm a snapshot before Raft probes it again: the
 // reply may be lost, or the follower may have been restarted. A follower that is still fetching ignores a second
 // reference.
-const snapshotPatience = 5 * time.Second
+const snapshotTimeout = 5 * time.Second
 
 // watchSnapshots gives up snapshots that take too long, in both directions.
 func (l *Log) watchSnapshots(ctx *runtime.Context) {
-	if in := l.install; in != nil && ctx.Now().Sub(in.since) > installPatience {
+	if in := l.install; in != nil && ctx.Now().Sub(in.since) > installTimeout {
 		l.installFailed(ctx,
-			model.Errorf(model.CodeDeadlineExceeded, "install snapshot", "it took more than %v", installPatience))
+			model.Errorf(model.CodeDeadlineExceeded, "install snapshot", "it took more than %v", installTimeout))
 	}
 	if len(l.peers.sent) == 0 {
 		return
@@ -177,7 +177,7 @@ func (l *Log) watchSnapshots(ctx *runtime.Context) {
 		switch {
 		case !waiting[id]:
 			delete(l.peers.sent, id)
-		case ctx.Now().Sub(l.peers.sent[id]) > snapshotPatience:
+		case ctx.Now().Sub(l.peers.sent[id]) > snapshotTimeout:
 			l.reportSnapshot(id, raft.SnapshotFailure)
 		}
 	}

@@ -89,7 +89,7 @@ func TestLog_WhoWantsASnapshotHearsOfOneThatHasAllOfNow(t *testing.T) {
 	r.until("it is not applied", func() bool { return m.applied(n) })
 	now := m.now.applied
 	for range 2 { // the second time there is one already
-		m.heard = nil
+		m.received = nil
 		m.ask(&messages.WantSnapshot{})
 		r.until("nobody tells", func() bool { _, ok := answerLeader[*messages.SnapshotTaken](m); return ok })
 		taken, _ := answerLeader[*messages.SnapshotTaken](m)

@@ -10,27 +10,27 @@ import (
 
 // succession remembers how this node came to lead, for the cluster's events. No decision depends on it.
 type succession struct {
-	ledAt    time.Time // the last sign of a working leader, this node included; zero: none since the start
-	offered  uint64    // the term for which a leader has handed over to this node
-	election *messages.Election
+	leaderSeenAt time.Time // the last sign of a working leader, this node included; zero: none since the start
+	offered      uint64    // the term for which a leader has handed over to this node
+	election     *messages.Election
 }
 
-// hear notes a message of Raft that this node has received in a term.
-func (s *succession) hear(m *raftpb.Message, term uint64, now time.Time) {
+// observe notes a message of Raft that this node has received in a term.
+func (s *succession) observe(m *raftpb.Message, term uint64, now time.Time) {
 	if m.GetTerm() < term {
 		return
 	}
 	switch m.GetType() {
 	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat:
-		s.ledAt = now
+		s.leaderSeenAt = now
 	case raftpb.MessageType_MsgTimeoutNow:
-		s.ledAt, s.offered = now, m.GetTerm()+1
+		s.leaderSeenAt, s.offered = now, m.GetTerm()+1
 	}
 }
 
 // win notes that this node leads a term and has applied an entry of it.
 func (s *succession) win(term uint64, now time.Time) {
-	if s.ledAt.IsZero() {
+	if s.leaderSeenAt.IsZero() {
 		s.election = &messages.Election{Cause: messages.Election_STARTED}
 		return
 	}
@@ -38,5 +38,5 @@ func (s *succession) win(term uint64, now time.Time) {
 	if term == s.offered {
 		cause = messages.Election_HANDED_OVER
 	}
-	s.election = &messages.Election{Cause: cause, LeaderlessMs: uint64(max(1, now.Sub(s.ledAt).Milliseconds()))}
+	s.election = &messages.Election{Cause: cause, LeaderlessMs: uint64(max(1, now.Sub(s.leaderSeenAt).Milliseconds()))}
 }

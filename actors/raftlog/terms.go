@@ -20,12 +20,12 @@ func termStep(ctx *runtime.Context) uint64 { return 1 + ctx.Rand()%maxTermStep }
 // raiseTerm is called before this node campaigns. If it has heard no leader since its start, it does not know which
 // terms were used, so it skips some.
 func (l *Log) raiseTerm(ctx *runtime.Context) {
-	if l.history.led {
+	if l.history.hadLeader {
 		return
 	}
 	for _, id := range slices.Concat(l.conf.Voters, l.conf.Learners) {
 		if id != l.cfg.RaftID {
-			l.history.led = true
+			l.history.hadLeader = true
 			l.seeTerm(id, max(l.state.GetTerm(), l.history.floor.Term)+termStep(ctx))
 			return
 		}

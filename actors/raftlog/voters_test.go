@@ -31,8 +31,8 @@ func (m *member) change(voters, learners []uint64) *messages.Error {
 	return reply.Error
 }
 
-// settled reports whether every one of ids acts under exactly these voters and learners.
-func (r *rig) settled(ids, voters, learners []uint64) bool {
+// hasConfiguration reports whether every one of ids acts under exactly these voters and learners.
+func (r *rig) hasConfiguration(ids, voters, learners []uint64) bool {
 	for _, m := range r.members {
 		c := m.now.conf
 		if slices.Contains(ids, m.id) &&
@@ -58,12 +58,12 @@ func TestLog_VotersAreReplacedOneForOneAndTheCommitOfThatIsDurableFirst(t *testi
 		m.propose()
 		require.Nil(t, m.change([]uint64{1, 2, 3}, []uint64{4}))
 		r.until("the newcomer does not learn", func() bool {
-			return r.settled([]uint64{1, 2, 3, 4}, []uint64{1, 2, 3}, []uint64{4})
+			return r.hasConfiguration([]uint64{1, 2, 3, 4}, []uint64{1, 2, 3}, []uint64{4})
 		})
 		leaves := 1 + m.id%3
 		stay := slices.DeleteFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return id == leaves })
 		r.until("the newcomer is not near enough to vote", func() bool { return m.change(stay, nil) == nil })
-		r.until("the voters were not replaced", func() bool { return r.settled(stay, stay, nil) })
+		r.until("the voters were not replaced", func() bool { return r.hasConfiguration(stay, stay, nil) })
 
 		// The newcomer counts: with it and one other there is a majority.
 		for _, other := range r.members {
@@ -83,7 +83,9 @@ func TestLog_AChangeThatCouldLoseTheQuorumIsRefused(t *testing.T) {
 		assert.Equal(t, "conflict", m.change(voters, nil).GetCode(), name)
 	}
 	require.Nil(t, m.change([]uint64{1, 2, 3}, []uint64{4, 5}))
-	r.until("they do not learn", func() bool { return r.settled([]uint64{4, 5}, []uint64{1, 2, 3}, []uint64{4, 5}) })
+	r.until("they do not learn", func() bool {
+		return r.hasConfiguration([]uint64{4, 5}, []uint64{1, 2, 3}, []uint64{4, 5})
+	})
 	assert.Nil(t, m.change([]uint64{1, 2, 3}, []uint64{4, 5}), "nothing to do is no failure")
 
 	r.members[3].node.Crash(false) // a learner that is not there cannot become a voter
@@ -104,7 +106,7 @@ func TestLog_OneChangeOfTheVotersAtATime(t *testing.T) {
 	assert.Nil(t, refused, "as far as is known nobody learns: nothing to do")
 	assert.Equal(t, "conflict", m.change([]uint64{1, 2, 3}, []uint64{5}).GetCode())
 	r.until("the first change is not made", func() bool {
-		return r.settled([]uint64{1, 2, 3}, []uint64{1, 2, 3}, []uint64{4})
+		return r.hasConfiguration([]uint64{1, 2, 3}, []uint64{1, 2, 3}, []uint64{4})
 	})
 }
 
@@ -115,9 +117,11 @@ func TestLog_WhoForgotNothingOfAChangeCannotElectItselfUnderTheOldSet(t *testing
 		r := newRig(t, 50+seed, 3, 1)
 		m := r.leader()
 		require.Nil(t, m.change([]uint64{1}, []uint64{2, 3}))
-		r.until("nobody learns", func() bool { return r.settled([]uint64{1, 2, 3}, []uint64{1}, []uint64{2, 3}) })
+		r.until("nobody learns", func() bool {
+			return r.hasConfiguration([]uint64{1, 2, 3}, []uint64{1}, []uint64{2, 3})
+		})
 		r.until("nobody catches up", func() bool { return m.change([]uint64{1, 2, 3}, nil) == nil })
-		r.until("they do not vote", func() bool { return r.settled([]uint64{1}, []uint64{1, 2, 3}, nil) })
+		r.until("they do not vote", func() bool { return r.hasConfiguration([]uint64{1}, []uint64{1, 2, 3}, nil) })
 		r.members[1].node.Crash(true)
 		r.members[2].node.Crash(true)
 		m.restart(true)
@@ -140,7 +144,7 @@ func (m *member) say(from uint64, change func(*messages.RaftMessages)) {
 }
 
 func (m *member) term() uint64 {
-	m.heard = nil
+	m.received = nil
 	m.ask(&messages.DescribeLog{Header: &messages.Header{Request: 1}})
 	m.rig.until("no description", func() bool { _, ok := answerLeader[*messages.DescribeLogReply](m); return ok })
 	d, _ := answerLeader[*messages.DescribeLogReply](m)
@@ -172,8 +176,8 @@ func TestLog_MessagesOfOthersThanItsGroupChangeNothing(t *testing.T) {
 		_, ok := answerLeader[*messages.Superseded](m)
 		return ok
 	})
-	told, _ := answerLeader[*messages.Superseded](m)
-	assert.EqualValues(t, 2, told.Generation)
+	notified, _ := answerLeader[*messages.Superseded](m)
+	assert.EqualValues(t, 2, notified.Generation)
 
 	m.say(1+m.id%3, func(*messages.RaftMessages) {})
 	assert.EqualValues(t, 900, m.term(), "the same message of a member counts")

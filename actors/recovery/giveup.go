@@ -73,7 +73,7 @@ func keepReplaced(fs vfs.FS, id datadir.NodeFile) error {
 	defer volumes.Close()
 	part, err := readLostPart(fs, dir)
 	if model.CodeOf(err) == model.CodeNotFound {
-		k := &keeper{fs: fs, volumes: volumes, from: id.ReplacedFrom, dir: dir}
+		k := &fileSaver{fs: fs, volumes: volumes, from: id.ReplacedFrom, dir: dir}
 		if part, err = k.keep(); err == nil {
 			err = writeLostPart(fs, dir, part)
 		}
@@ -102,8 +102,8 @@ func setAsideVolumes(volumes *volume.Store, made []uint64) error {
 	return nil
 }
 
-// keeper copies files out of the volumes, and lists all files of that time.
-type keeper struct {
+// fileSaver copies files out of the volumes, and lists all files of that time.
+type fileSaver struct {
 	fs           vfs.FS
 	cat          *catalog.Catalog
 	volumes      *volume.Store
@@ -116,7 +116,7 @@ type keeper struct {
 
 // keep writes the files of each tenant to a tar. It does so first for the last entry that is known to be committed,
 // then for the end of the log.
-func (k *keeper) keep() (*messages.LostPart, error) {
+func (k *fileSaver) keep() (*messages.LostPart, error) {
 	const op = "keep forgotten files"
 	b, err := newestSnapshot(op, k.fs)
 	if err != nil {
@@ -154,7 +154,7 @@ func (k *keeper) keep() (*messages.LostPart, error) {
 }
 
 // noteRemoval records a delete or rename that may not have been committed, before it is applied.
-func (k *keeper) noteRemoval(cmd *messages.Command) {
+func (k *fileSaver) noteRemoval(cmd *messages.Command) {
 	gone := &messages.LostFile{Tenant: cmd.GetDeleteFile().GetTenant(), Path: cmd.GetDeleteFile().GetPath()}
 	if move := cmd.GetMoveFile(); move != nil {
 		gone.Tenant, gone.Path = move.Tenant, move.From
@@ -166,7 +166,7 @@ func (k *keeper) noteRemoval(cmd *messages.Command) {
 }
 
 // tenants keeps the files that were stored, or moved to other volumes, from an index on.
-func (k *keeper) tenants(from uint64) (err error) {
+func (k *fileSaver) tenants(from uint64) (err error) {
 	if k.movedContent, err = movedSince(k.fs, k.cat, from); err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (k *keeper) tenants(from uint64) (err error) {
 }
 
 // tenant keeps the files of one tenant. If there are none, it creates no tar.
-func (k *keeper) tenant(name string, from uint64) (err error) {
+func (k *fileSaver) tenant(name string, from uint64) (err error) {
 	var out *keptTar
 	defer func() {
 		if out != nil {
@@ -217,7 +217,7 @@ func (k *keeper) tenant(name string, from uint64) (err error) {
 	return nil
 }
 
-func (k *keeper) extents(row *messages.FileRow) []*messages.Extent {
+func (k *fileSaver) extents(row *messages.FileRow) []*messages.Extent {
 	if row.Manifest != 0 {
 		return k.cat.Manifest(row.Manifest, 0, int(row.ManifestExtents))
 	}
@@ -225,7 +225,7 @@ func (k *keeper) extents(row *messages.FileRow) []*messages.Extent {
 }
 
 // readable reports whether this node has all content of a file, intact.
-func (k *keeper) readable(row *messages.FileRow) bool {
+func (k *fileSaver) readable(row *messages.FileRow) bool {
 	return !slices.ContainsFunc(k.extents(row), func(e *messages.Extent) bool {
 		_, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
 			e.BodyBytes, nil)
@@ -233,7 +233,7 @@ func (k *keeper) readable(row *messages.FileRow) bool {
 	})
 }
 
-func (k *keeper) file(out *tar.Writer, f *messages.ListedFile) error {
+func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
 	row := proto.CloneOf(f.Row)
 	row.Extents, row.Manifest, row.ManifestExtents = nil, 0, 0
 	encoded, err := proto.Marshal(row)

@@ -60,7 +60,7 @@ func refuseRecovery(logs []intact) error {
 	for _, d := range logs {
 		ends = append(ends, logconf.End{Self: d.node.RaftID, Term: d.end.Term, Last: d.end.Last, Conf: d.end.Conf})
 	}
-	s := logconf.Stand(ends)
+	s := logconf.Summarize(ends)
 	if s.Majority {
 		return model.Errorf(model.CodeConflict, op,
 			"there is nothing to recover: %s intact, and with that %d of %d voters, enough for a majority. "+
@@ -69,7 +69,7 @@ func refuseRecovery(logs []intact) error {
 			logsOf(logs), s.Voting, s.Voters)
 	}
 	best := logs[s.Furthest]
-	if !logconf.Member(best.end.Conf, best.node.RaftID) {
+	if !logconf.Contains(best.end.Conf, best.node.RaftID) {
 		return model.Errorf(model.CodeConflict, op,
 			"the log of %s is intact, but its node no longer follows the log of its cluster. "+
 				"Name the directories of more nodes: one of them may know more; "+

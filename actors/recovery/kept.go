@@ -133,7 +133,7 @@ type keptTar struct {
 	tar       *tar.Writer
 }
 
-func (k *keeper) newTar(tenant string) (*keptTar, error) {
+func (k *fileSaver) newTar(tenant string) (*keptTar, error) {
 	suffix := keptSuffix
 	if k.unsure {
 		suffix = unsureSuffix

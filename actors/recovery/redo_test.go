@@ -88,7 +88,7 @@ func (c *playedCluster) Delete(
 // keptNew is the disk of a node that stored /new as version 120, and has given up its log.
 func keptNew(t *testing.T, unsure ...*messages.LostFile) vfs.FS {
 	fs := vfs.NewMemFS(1)
-	k := &keeper{fs: fs, dir: keptPrefix + "1-100"}
+	k := &fileSaver{fs: fs, dir: keptPrefix + "1-100"}
 	out, err := k.newTar("t")
 	require.NoError(t, err)
 	row, err := proto.Marshal(&messages.FileRow{Version: 120, SizeBytes: 3, Crc32C: 7})

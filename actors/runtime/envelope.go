@@ -36,7 +36,7 @@ func seal(rt Runtime, msg any, limit int) (*messages.Envelope, error) {
 			"a %s is not a protobuf message; only those travel between nodes", goTypeName(msg))
 	}
 	name := m.ProtoReflect().Descriptor().FullName()
-	if !travels(name) {
+	if !allowedInEnvelope(name) {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "%s is not a message between nodes", name)
 	}
 	payload, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
@@ -91,7 +91,7 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 			"the message is of incarnation %d of %s, which has started anew since", e.GetIncarnation(), e.GetOrigin())
 	}
 	typ, err := protoregistry.GlobalTypes.FindMessageByName(name)
-	if err != nil || !travels(name) {
+	if err != nil || !allowedInEnvelope(name) {
 		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeInvalidArgument, op,
 			"this version knows no message %q", e.GetType())
 	}
@@ -128,9 +128,9 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.WrongClocks": true,
 }
 
-// travels reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither node-local nor
-// itself a wrapper. Protoactor's own messages would let a peer control actors.
-func travels(name protoreflect.FullName) bool {
+// allowedInEnvelope reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither
+// node-local nor itself a wrapper. Protoactor's own messages would let a peer control actors.
+func allowedInEnvelope(name protoreflect.FullName) bool {
 	return strings.HasPrefix(string(name), "tiercel.v1.") && name != "tiercel.v1.Envelope" &&
 		name != "tiercel.v1.BulkFrame" && !inside[name]
 }

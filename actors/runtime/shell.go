@@ -36,7 +36,7 @@ func (s *Shell) Receive(inner actor.Context) {
 	s.ctx.shell, s.ctx.inner = s, inner
 	msg := inner.Message()
 	defer s.guard(msg)
-	if s.stopping && !lastWords(msg) {
+	if s.stopping && !deliveredWhileStopping(msg) {
 		return // protoactor goes on delivering; a child spawned now would never be stopped
 	}
 	switch m := msg.(type) {
@@ -67,8 +67,8 @@ func (s *Shell) Receive(inner actor.Context) {
 	}
 }
 
-// lastWords reports whether an actor that is being stopped still receives msg.
-func lastWords(msg any) bool {
+// deliveredWhileStopping reports whether an actor that is being stopped still receives msg.
+func deliveredWhileStopping(msg any) bool {
 	switch msg.(type) {
 	case *actor.Stopping, *actor.Stopped, *actor.Terminated, *actor.Restarting:
 		return true

@@ -37,7 +37,7 @@ func (p *probe) onlyOn(h *host) (paths []string) {
 	p.t.Helper()
 	sole := make(map[uint64]bool)
 	for _, row := range p.catalogRows() {
-		sole[row.Id] = len(row.Members) == 1 && memberOn(row, h) != nil
+		sole[row.Id] = len(row.Members) == 1 && replicaOn(row, h) != nil
 	}
 	files, _, next := p.story.master().catalog.List(clientTenant, "", "", "", 1000)
 	require.Empty(p.t, next)

@@ -193,7 +193,7 @@ func TestStory_ANewMasterJournalsWhatTheOldOneLeftAtOnce(t *testing.T) {
 	old := p.story.master()
 	late := old.catalog.Applied()
 	old.turnOff(false)
-	p.host = p.story.living()[0]
+	p.host = p.story.currentHosts()[0]
 	require.True(t,
 		p.story.world.RunUntil(func() bool { m := p.story.master(); return m != nil && m != old }, time.Minute))
 	p.waitReady()

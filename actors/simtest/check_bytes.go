@@ -57,7 +57,7 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 // catalogAt returns the newest catalog of a running host, if it has applied index. It returns nil if there is none, or
 // if a newer catalog was seen earlier: an outdated catalog may name copies that have moved.
 func (s *story) catalogAt(index uint64) (newest *rules.Catalog) {
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		if h.node.Up() && h.catalog != nil && h.data != nil && h.catalog.Applied() >= index {
 			if newest == nil || placeOf(newest).before(placeOf(h.catalog)) {
 				newest = h.catalog
@@ -109,7 +109,7 @@ func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow)
 			content = append(content, body...)
 			continue
 		}
-		if errors.Is(err, vfs.ErrCrashed) || s.excused(volume) {
+		if errors.Is(err, vfs.ErrCrashed) || s.mayBeUnreadable(volume) {
 			return
 		}
 		s.violate("%s at version %d cannot be read: %v (volume %v)", path, row.Version, err, volume)
@@ -143,7 +143,7 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 		if errors.Is(readErr, vfs.ErrCrashed) {
 			continue // this read triggered a pending CrashAfter
 		}
-		if s.lied[e.Volume] == m.Node && !s.scrubbed && model.CodeOf(readErr) == model.CodeCorrupt {
+		if s.corruptedOn[e.Volume] == m.Node && !s.scrubbed && model.CodeOf(readErr) == model.CodeCorrupt {
 			continue // injected corruption, correctly detected
 		}
 		if s.covers(h, e) {
@@ -166,9 +166,9 @@ func (s *story) covers(h *host, e *messages.Extent) bool {
 	return false
 }
 
-// excused reports whether content of a volume may be unreadable now: a member is down temporarily, or the faults may
-// have destroyed the only durable copy that its tier promises.
-func (s *story) excused(v *messages.VolumeRow) bool {
+// mayBeUnreadable reports whether content of a volume may be unreadable now: a member is down temporarily, or the
+// faults may have destroyed the only durable copy that its tier promises.
+func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 	tier := model.Tier(v.Tier)
 	if tier == model.TierRebuildable && (s.powerCut || s.replaced) {
 		s.count("tier 3 content lost")
@@ -184,7 +184,7 @@ func (s *story) excused(v *messages.VolumeRow) bool {
 		case h.gone && tier == model.TierImportant && i == 0:
 			s.count("tier 2 content lost with its primary's disk")
 			return true
-		case !h.gone && !h.node.Up() && !s.calm:
+		case !h.gone && !h.node.Up() && !s.faultsEnded:
 			return true
 		}
 	}

@@ -29,9 +29,9 @@ type grantSeen struct {
 	bytes int
 }
 
-// lookAtCopies checks invariant 7 in the rows: a volume with live data never loses its last verified copy, unless that
-// copy was found damaged or its worker was removed by force.
-func (s *story) lookAtCopies(c *rules.Catalog) {
+// checkCopiesRows checks invariant 7 in the rows: a volume with live data never loses its last verified copy, unless
+// that copy was found damaged or its worker was removed by force.
+func (s *story) checkCopiesRows(c *rules.Catalog) {
 	w := &s.watch.copies
 	place := placeOf(c)
 	if !w.newest.before(place) {
@@ -138,13 +138,13 @@ func (s *story) mayBeGone(row *messages.VolumeRow) bool {
 
 // noExtraFiles compares the copies on the disks with the rows.
 func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		if !h.node.Up() || h.data == nil {
 			return false, string(h.name) + " is down"
 		}
 		for _, state := range h.data.Volumes.States() {
 			row, ok := c.Volume(uint64(state.ID))
-			switch m := memberOn(row, h); {
+			switch m := replicaOn(row, h); {
 			case !ok:
 				return false, fmt.Sprintf("%s has a copy of volume %d, which is not in the catalog", h.name, state.ID)
 			case m == nil:
@@ -158,7 +158,7 @@ func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
 	return true, ""
 }
 
-func memberOn(row *messages.VolumeRow, h *host) *messages.VolumeMember {
+func replicaOn(row *messages.VolumeRow, h *host) *messages.VolumeMember {
 	return row.MemberOn(string(h.name))
 }
 

@@ -33,14 +33,14 @@ func checkLinear(history []operation) []string {
 		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
 		if !newOrderSearch(ops).run() {
 			bad = append(bad, fmt.Sprintf("linearizability of %s and %s: no order explains\n%s",
-				pathOf(g, 0), pathOf(g, 1), tell(ops)))
+				pathOf(g, 0), pathOf(g, 1), formatHistory(ops)))
 		}
 	}
 	return bad
 }
 
-// tell formats a history for display.
-func tell(ops []operation) string {
+// formatHistory formats a history for display.
+func formatHistory(ops []operation) string {
 	var b strings.Builder
 	for _, o := range ops {
 		ret := time.Duration(o.ret).String()

@@ -90,7 +90,7 @@ func TestCheckLinear_AgreesWithASearchThroughAllOrders(t *testing.T) {
 	for seed := range uint64(4000) {
 		history := randomHistory(rand.New(rand.NewPCG(seed, 1)))
 		want := someOrderExplains(history)
-		require.Equal(t, want, len(checkLinear(history)) == 0, "seed %d:\n%s", seed, tell(history))
+		require.Equal(t, want, len(checkLinear(history)) == 0, "seed %d:\n%s", seed, formatHistory(history))
 		verdicts[want]++
 	}
 	assert.Greater(t, min(verdicts[true], verdicts[false]), 1000, "%v", verdicts)

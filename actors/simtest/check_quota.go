@@ -11,9 +11,9 @@ import (
 	"tiercel/messages"
 )
 
-// lookAtQuota checks invariant 5 in a catalog: usage never exceeds the greater of the limit and the usage when the
+// checkQuotaRows checks invariant 5 in a catalog: usage never exceeds the greater of the limit and the usage when the
 // limit was set, and it equals the sum of the files.
-func (s *story) lookAtQuota(h *host) {
+func (s *story) checkQuotaRows(h *host) {
 	place := placeOf(h.catalog)
 	if h.quotaAt == place {
 		return
@@ -45,13 +45,13 @@ func (s *story) scheduleQuotas(horizon time.Duration) {
 		at, limit, draw := time.Duration(random.Int64N(int64(horizon))), 500+random.Int64N(9000), random.IntN(8)
 		s.world.At(at, func() {
 			switch {
-			case s.calm:
+			case s.faultsEnded:
 			case draw == 0:
-				s.tell(&messages.ChangeQuota{Header: s.header(), Tenant: clientTenant, Remove: true})
+				s.sendRequest(&messages.ChangeQuota{Header: s.header(), Tenant: clientTenant, Remove: true})
 			case draw == 1:
-				s.tell(&messages.VerifyQuotas{Header: s.header()})
+				s.sendRequest(&messages.VerifyQuotas{Header: s.header()})
 			default:
-				s.tell(&messages.ChangeQuota{Header: s.header(), Tenant: clientTenant, LimitBytes: limit})
+				s.sendRequest(&messages.ChangeQuota{Header: s.header(), Tenant: clientTenant, LimitBytes: limit})
 			}
 		})
 	}
@@ -89,9 +89,9 @@ type auditDue struct{}
 func (a *auditor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
-		a.ask(ctx)
+		a.sendRequest(ctx)
 	case auditDue:
-		a.ask(ctx)
+		a.sendRequest(ctx)
 	case *messages.ListQuotasReply:
 		if m.Error != nil {
 			return
@@ -109,7 +109,7 @@ func (a *auditor) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-func (a *auditor) ask(ctx *runtime.Context) {
+func (a *auditor) sendRequest(ctx *runtime.Context) {
 	if a.released && a.verified {
 		return
 	}

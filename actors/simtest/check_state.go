@@ -28,16 +28,16 @@ func newWatched() watched {
 // keepWatch checks every catalog and every worker's epoch in short intervals.
 func (s *story) keepWatch() {
 	s.world.At(7*time.Millisecond, func() {
-		for _, h := range s.living() {
+		for _, h := range s.currentHosts() {
 			if h.node.Up() {
-				s.look(h)
+				s.checkHost(h)
 			}
 		}
 		s.keepWatch()
 	})
 }
 
-func (s *story) look(h *host) {
+func (s *story) checkHost(h *host) {
 	if h.data != nil {
 		// Invariant 4: a worker's highest epoch never decreases, even across restarts.
 		if e := h.data.Dir.Identity().HighestEpoch; e.Less(h.epoch) {
@@ -46,7 +46,7 @@ func (s *story) look(h *host) {
 			h.epoch = e
 		}
 	}
-	if h.catalog == nil || h.catalog.Applied() == 0 || h.data.Dir.Identity().RaftID == h.disowned {
+	if h.catalog == nil || h.catalog.Applied() == 0 || h.data.Dir.Identity().RaftID == h.staleRaftID {
 		return
 	}
 	applied, hash := at{h.data.Dir.Identity().Generation, h.catalog.Applied()}, h.catalog.StateHash()
@@ -56,7 +56,7 @@ func (s *story) look(h *host) {
 		s.watch.hashes[applied] = slices.Clone(hash)
 	}
 	c := h.catalog.Cluster()
-	s.lookAtQuota(h)
+	s.checkQuotaRows(h)
 	if c.GetMaster() == "" {
 		return
 	}
@@ -65,13 +65,13 @@ func (s *story) look(h *host) {
 		s.violate("epoch %v has two masters: %s and %s", epoch, known, c.Master)
 	}
 	s.watch.masters[epoch] = c.Master
-	s.lookAtHealth(h.catalog)
-	s.lookAtCopies(h.catalog)
+	s.checkHealthRows(h.catalog)
+	s.checkCopiesRows(h.catalog)
 }
 
-// lookAtHealth checks the part of invariant 8 that the rows show: a worker's state worsens at exactly the numbers of
+// checkHealthRows checks the part of invariant 8 that the rows show: a worker's state worsens at exactly the numbers of
 // missed intervals in missedAt.
-func (s *story) lookAtHealth(c *rules.Catalog) {
+func (s *story) checkHealthRows(c *rules.Catalog) {
 	nodes, rows := c.Workers()
 	for i, row := range rows {
 		for _, t := range row.Transitions {

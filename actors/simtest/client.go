@@ -51,7 +51,7 @@ type step struct {
 	items   []operation // of a batch
 	puts    []*messages.Put
 	burst   *pipelined // writes under way at the same time
-	ask     proto.Message
+	req     proto.Message
 }
 
 type nextDue struct{}
@@ -173,25 +173,25 @@ func (c *client) send(ctx *runtime.Context) {
 	}
 	switch {
 	case s.items != nil:
-		s.ask = &messages.PutBatch{Header: h, Items: s.puts}
+		s.req = &messages.PutBatch{Header: h, Items: s.puts}
 	case in.kind == opGet:
-		s.ask = &messages.Stat{Header: h, Tenant: clientTenant, Path: path, WithVolumes: true}
+		s.req = &messages.Stat{Header: h, Tenant: clientTenant, Path: path, WithVolumes: true}
 	case in.kind == opDelete:
-		s.ask = &messages.Delete{Header: h, Tenant: clientTenant, Path: path, Conditions: cond}
+		s.req = &messages.Delete{Header: h, Tenant: clientTenant, Path: path, Conditions: cond}
 	case in.kind == opMove:
-		s.ask = &messages.Move{
+		s.req = &messages.Move{
 			Header: h, Tenant: clientTenant, From: path, To: pathOf(in.group, in.to), Overwrite: true,
 		}
 	case s.parts == nil:
-		s.ask = &messages.Put{Header: h, File: s.file, Body: s.content, IdempotencyKey: s.keyed}
+		s.req = &messages.Put{Header: h, File: s.file, Body: s.content, IdempotencyKey: s.keyed}
 	case s.upload == 0:
-		s.ask = &messages.OpenUpload{Header: h, File: s.file}
+		s.req = &messages.OpenUpload{Header: h, File: s.file}
 	case s.sent < len(s.parts):
-		s.ask = &messages.UploadPart{Header: h, Upload: s.upload, Part: uint64(s.sent), Body: s.parts[s.sent]}
+		s.req = &messages.UploadPart{Header: h, Upload: s.upload, Part: uint64(s.sent), Body: s.parts[s.sent]}
 	default:
-		s.ask = &messages.FinishUpload{Header: h, Upload: s.upload, File: s.file}
+		s.req = &messages.FinishUpload{Header: h, Upload: s.upload, File: s.file}
 	}
-	ctx.Request(c.gateway(ctx), s.ask)
+	ctx.Request(c.gateway(ctx), s.req)
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
 
@@ -241,7 +241,7 @@ func (c *client) onMutation(ctx *runtime.Context, m *messages.MutationReply) {
 
 // written records the outcome of a write.
 func (c *client) written(ctx *runtime.Context, h *messages.Header, out output) {
-	if b := c.now.burst; b != nil && !b.settle(h.GetRequest(), out, c.story.world.Elapsed()) {
+	if b := c.now.burst; b != nil && !b.recordOutcome(h.GetRequest(), out, c.story.world.Elapsed()) {
 		return // others are under way
 	}
 	c.finish(ctx, out)

@@ -19,10 +19,10 @@ type burst struct{ client, number, place int }
 
 // pipelined are the writes of one burst: each has a request of its own.
 type pipelined struct {
-	first uint64 // request of the first write; the others follow
-	left  int
-	sent  []operation
-	asks  []headed
+	first    uint64 // request of the first write; the others follow
+	left     int
+	sent     []operation
+	requests []headed
 }
 
 type headed interface {
@@ -40,14 +40,14 @@ func (c *client) prepareBurst(s *step) {
 		in.burst = burst{client: c.number, number: c.bursts, place: place}
 		if c.random.IntN(3) == 0 {
 			in.kind = opDelete
-			s.burst.asks = append(s.burst.asks, &messages.Delete{
+			s.burst.requests = append(s.burst.requests, &messages.Delete{
 				Header: &messages.Header{}, Tenant: clientTenant, Path: path,
 			})
 		} else {
 			in.kind, in.value = opPut, fmt.Sprintf("c%d.%d/%d", c.number, c.left, place)
 			content := blob(in.value, 1+c.random.IntN(maxBlobBytes))
 			c.story.values.add(in.value, content)
-			s.burst.asks = append(s.burst.asks, &messages.Put{Header: &messages.Header{}, Body: content,
+			s.burst.requests = append(s.burst.requests, &messages.Put{Header: &messages.Header{}, Body: content,
 				File: &messages.FileAttributes{
 					Tenant: clientTenant, Path: path, SizeBytes: uint64(len(content)),
 					Crc32C: crc32.Checksum(content, castagnoli),
@@ -61,10 +61,10 @@ func (c *client) prepareBurst(s *step) {
 func (c *client) sendBurst(ctx *runtime.Context) {
 	b, to := c.now.burst, c.gateway(ctx)
 	b.first, b.left = c.request+1, len(b.sent)
-	for _, ask := range b.asks {
+	for _, req := range b.requests {
 		c.request++
-		ask.GetHeader().Request, ask.GetHeader().BudgetMs = c.request, clientBudget.Milliseconds()
-		ctx.Request(to, ask)
+		req.GetHeader().Request, req.GetHeader().BudgetMs = c.request, clientBudget.Milliseconds()
+		ctx.Request(to, req)
 	}
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
@@ -73,8 +73,8 @@ func (b *pipelined) waitsFor(request uint64) bool {
 	return request >= b.first && request < b.first+uint64(len(b.sent)) && b.sent[request-b.first].ret == 0
 }
 
-// settle records the outcome of one write, and reports whether it was the last.
-func (b *pipelined) settle(request uint64, out output, now time.Duration) bool {
+// recordOutcome records the outcome of one write, and reports whether it was the last.
+func (b *pipelined) recordOutcome(request uint64, out output, now time.Duration) bool {
 	o := &b.sent[request-b.first]
 	o.out, o.ret = out, int64(now)
 	b.left--

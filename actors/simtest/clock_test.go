@@ -17,7 +17,7 @@ const decades = 20 * 365 * 24 * time.Hour
 
 // expired reports whether any catalog says that the licence has ended.
 func (s *story) expired() bool {
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		if h.node.Up() && h.catalog != nil && h.catalog.Cluster().GetLicense().GetExpired() {
 			return true
 		}

@@ -191,7 +191,7 @@ func TestStory_WritesGoOnWhileVolumesAreRetiredUnderThem(t *testing.T) {
 // ends is how long the copies of each volume are, on all nodes.
 func (p *probe) ends() map[uint64]uint64 {
 	out := make(map[uint64]uint64)
-	for _, h := range p.story.living() {
+	for _, h := range p.story.currentHosts() {
 		if h.node.Up() && h.data != nil {
 			for _, v := range h.data.Volumes.States() {
 				out[uint64(v.ID)] = max(out[uint64(v.ID)], v.End)

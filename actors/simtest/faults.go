@@ -41,7 +41,7 @@ var faults = []Fault{
 	{"slow link", true, func(s *story) { s.slowLink() }},
 	{"clock runs wrong", true, func(s *story) { s.skewClock() }},
 	{"clock jumps", false, func(s *story) { s.jumpClock() }},
-	{"all nodes lose power", true, func(s *story) { s.everybody(true) }},
+	{"all nodes lose power", true, func(s *story) { s.crashAll(true) }},
 	{"nodes come back with other addresses", true, func(s *story) { s.moveSome() }},
 	{"node replaced by an empty one", true, func(s *story) { s.replace() }},
 	{"empty node added", true, func(s *story) { s.enlarge() }},
@@ -107,8 +107,8 @@ func (s *story) crashWithin(powerLoss bool) {
 	s.anyHost().node.CrashAfter(1+s.world.Rand().IntN(15), powerLoss)
 }
 
-func (s *story) everybody(powerLoss bool) {
-	for _, h := range s.living() {
+func (s *story) crashAll(powerLoss bool) {
+	for _, h := range s.currentHosts() {
 		s.crash(h, powerLoss)
 	}
 }
@@ -191,7 +191,7 @@ func (s *story) partitionSpan() time.Duration { return s.duration(100*time.Milli
 // cutOff partitions a node from all others; its clients still reach it.
 func (s *story) cutOff(h *host) {
 	var pairs [][2]*host
-	for _, other := range s.living() {
+	for _, other := range s.currentHosts() {
 		if other != h {
 			pairs = append(pairs, [2]*host{h, other}, [2]*host{other, h})
 		}
@@ -203,7 +203,7 @@ func (s *story) cutOff(h *host) {
 func (s *story) cutOneWay() {
 	h, hears := s.masterOrAny(), s.world.Rand().IntN(2) == 0
 	var pairs [][2]*host
-	for _, other := range s.living() {
+	for _, other := range s.currentHosts() {
 		switch {
 		case other == h || s.world.Rand().IntN(3) == 0:
 		case hears:
@@ -216,7 +216,7 @@ func (s *story) cutOneWay() {
 }
 
 func (s *story) cutInTwo() {
-	living := s.living()
+	living := s.currentHosts()
 	s.world.Rand().Shuffle(len(living), func(i, j int) { living[i], living[j] = living[j], living[i] })
 	at := 1 + s.world.Rand().IntN(max(1, len(living)-1))
 	var pairs [][2]*host
@@ -232,7 +232,7 @@ func (s *story) cutInTwo() {
 func (s *story) slowLink() {
 	h := s.anyHost()
 	set := func(span sim.Span) {
-		for _, other := range s.living() {
+		for _, other := range s.currentHosts() {
 			if other != h {
 				s.world.SetDelay(h.name, other.name, span)
 			}
@@ -268,7 +268,7 @@ func (s *story) jumpClock() {
 // replace destroys a machine and adds an empty one with a new identity. It does so at most once in a run, and only if a
 // quorum and a second copy remain. Otherwise it crashes a node.
 func (s *story) replace() {
-	if s.replaced || len(s.living()) < 4 {
+	if s.replaced || len(s.currentHosts()) < 4 {
 		s.crash(s.anyHost(), false)
 		return
 	}
@@ -291,7 +291,7 @@ func (s *story) schedule(random *rand.Rand, horizon time.Duration) {
 			f = allowed[s.params.Seed%uint64(len(allowed))]
 		}
 		s.world.At(time.Duration(random.Int64N(int64(horizon))), func() {
-			if s.calm || s.world.Elapsed() < s.fragile {
+			if s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil {
 				return
 			}
 			s.count(f.Name)

@@ -24,8 +24,8 @@ func (s *story) enlarge() {
 	}
 }
 
-// tell sends an operator's request to some node and waits for no answer.
-func (s *story) tell(msg proto.Message) {
+// sendRequest sends an operator's request to some node and waits for no answer.
+func (s *story) sendRequest(msg proto.Message) {
 	if s.operator == nil {
 		s.operator = s.world.Client("operator").Runtime()
 		if _, err := s.operator.SpawnRoot("operator", func() runtime.Actor { return &operator{} }); err != nil {
@@ -60,16 +60,16 @@ func (s *story) header() *messages.Header {
 // drain empties a machine for a while.
 func (s *story) drain() {
 	node := string(s.anyHost().name)
-	s.tell(&messages.DrainWorker{Header: s.header(), Node: node})
+	s.sendRequest(&messages.DrainWorker{Header: s.header(), Node: node})
 	s.drained = append(s.drained, node)
 	s.world.At(s.duration(time.Second, 8*time.Second), func() {
-		if !s.calm {
-			s.tell(&messages.DrainWorker{Header: s.header(), Node: node, Cancel: true})
+		if !s.faultsEnded {
+			s.sendRequest(&messages.DrainWorker{Header: s.header(), Node: node, Cancel: true})
 		}
 	})
 }
 
-func (s *story) rebalance() { s.tell(&messages.StartRebalance{Header: s.header()}) }
+func (s *story) rebalance() { s.sendRequest(&messages.StartRebalance{Header: s.header()}) }
 
 // flip corrupts one byte of a copy. It picks a volume that has another verified copy on a running host, so that repair
 // must succeed.
@@ -96,14 +96,14 @@ func (s *story) flip() {
 		}
 		for _, m := range row.Members {
 			h := s.hostOf(m.Node)
-			if whole < 2 || h == nil || h.gone || !m.Verified || !h.node.Up() || s.lied[row.Id] != "" {
+			if whole < 2 || h == nil || h.gone || !m.Verified || !h.node.Up() || s.corruptedOn[row.Id] != "" {
 				continue
 			}
 			name, at := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+
 				int64(s.world.Rand().IntN(int(end-volume.DataStart)))
 			choices = append(choices, func() {
 				if err := h.node.FS().Damage(name, at); err == nil {
-					s.lied[row.Id] = m.Node // corrupt at most one copy of each volume
+					s.corruptedOn[row.Id] = m.Node // corrupt at most one copy of each volume
 					s.flipped = true
 					s.count("byte flipped")
 					if row.State == messages.VolumeState_OPEN {
@@ -121,7 +121,7 @@ func (s *story) flip() {
 // undrain cancels the remaining drains, so that the cluster can become idle.
 func (s *story) undrain() {
 	for _, node := range s.drained {
-		s.tell(&messages.DrainWorker{Header: s.header(), Node: node, Cancel: true})
+		s.sendRequest(&messages.DrainWorker{Header: s.header(), Node: node, Cancel: true})
 	}
 }
 
@@ -137,20 +137,20 @@ func (s *story) scrubAll() {
 			return false
 		}
 		for _, j := range m.catalog.Jobs() {
-			if j.Kind == messages.JobKind_SCRUB && j.Id > s.calmAt && j.State == messages.JobState_DONE {
+			if j.Kind == messages.JobKind_SCRUB && j.Id > s.faultsEndedAt && j.State == messages.JobState_DONE {
 				return true
 			}
 		}
 		return false
 	}
 	if m := s.master(); m != nil && m.catalog != nil {
-		s.calmAt = m.catalog.Applied()
+		s.faultsEndedAt = m.catalog.Applied()
 	}
 	asked := time.Duration(0)
 	if !s.world.RunUntil(func() bool {
 		if now := s.world.Elapsed(); now-asked > 5*time.Second {
 			asked = now
-			s.tell(&messages.StartScrub{Header: s.header()})
+			s.sendRequest(&messages.StartScrub{Header: s.header()})
 		}
 		return scrubbed()
 	}, 5*time.Minute) {

@@ -80,7 +80,7 @@ func (c *forgetfulCluster) endLostPeriod() {
 	c.forgetful.turnOff(false)
 	c.master.turnOff(false)
 	require.NoError(c.t, c.forgetful.putBack(c.old.disk, "log", "snapshots"))
-	c.master.disowned = c.master.data.Dir.Identity().RaftID
+	c.master.staleRaftID = c.master.data.Dir.Identity().RaftID
 	c.story.watch = newWatched() // what only the master knows begins anew
 	c.lagging.turnOn()
 	c.forgetful.turnOn()

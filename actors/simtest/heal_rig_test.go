@@ -82,7 +82,7 @@ func (p *probe) catalogRows() []*messages.VolumeRow {
 // holds lists the sealed volumes of which a host is a member.
 func (p *probe) holds(h *host) (out []uint64) {
 	for _, row := range p.catalogRows() {
-		if row.State == messages.VolumeState_SEALED && memberOn(row, h) != nil {
+		if row.State == messages.VolumeState_SEALED && replicaOn(row, h) != nil {
 			out = append(out, row.Id)
 		}
 	}
@@ -119,7 +119,7 @@ func (p *probe) stateOf(h *host) messages.WorkerState {
 // it would be if all disks were used alike. What is written meanwhile does not count as uneven.
 func (p *probe) unevenness() float64 {
 	sum, sizes, used := 0.0, 0.0, 0.0
-	for _, h := range p.story.living() {
+	for _, h := range p.story.currentHosts() {
 		size, bytes := float64(h.options(h.node.Runtime()).CapacityBytes), float64(h.data.Volumes.Bytes())
 		sum += bytes * bytes / size
 		sizes, used = sizes+size, used+bytes

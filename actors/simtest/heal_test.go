@@ -71,7 +71,7 @@ func TestStory_WhatADeadWorkerHeldIsCopiedAtFiveMissedAndEvacuatedAtTen(t *testi
 	assert.Equal(t, messages.WorkerState_DECOMMISSIONED, p.stateOf(victim))
 	for _, row := range p.catalogRows() {
 		if row.State == messages.VolumeState_SEALED && row.Tier != uint32(model.TierRebuildable) {
-			assert.Nil(t, memberOn(row, victim), "volume %d", row.Id)
+			assert.Nil(t, replicaOn(row, victim), "volume %d", row.Id)
 		}
 	}
 	require.True(t, p.story.world.RunUntil(func() bool {
@@ -189,8 +189,8 @@ func TestStory_ABadCopyIsFoundByAScrubAndReplacedFromAGoodOne(t *testing.T) {
 		if !ok {
 			return false
 		}
-		seen = seen || memberOn(now, liar).GetDamaged()
-		member := memberOn(now, liar)
+		seen = seen || replicaOn(now, liar).GetDamaged()
+		member := replicaOn(now, liar)
 		return seen && member != nil && member.Verified
 	}, 5*time.Minute), "the damage was seen: %v", seen)
 	p.wholeAgain("after the scrub")
@@ -224,7 +224,7 @@ func TestStory_ABadRecordOfAnOpenVolumeIsFoundByAScrubAndMended(t *testing.T) {
 			return false
 		}
 		now, ok := m.catalog.Volume(row.Id)
-		member := memberOn(now, liar)
+		member := replicaOn(now, liar)
 		return ok && now.State == messages.VolumeState_SEALED && member != nil && member.Verified
 	}, 5*time.Minute), "nobody found it")
 	p.wholeAgain("after the scrub")

@@ -37,10 +37,10 @@ type host struct {
 	epoch   model.Epoch
 	tune    func(*actors.Options)        // of this host alone
 	join    func(*story, *host) []string // returns its --join list; nil: joinList
-	// disowned is the Raft id under which this host has a log that is not the cluster's any more.
-	disowned uint64
-	older    bool // its program knows the first cluster version only
-	quotaAt  at   // catalog position of the last quota check
+	// staleRaftID is the Raft id under which this host has a log that is not the cluster's any more.
+	staleRaftID uint64
+	older       bool // its program knows the first cluster version only
+	quotaAt     at   // catalog position of the last quota check
 }
 
 // Intervals of a simulated cluster: short, so that ten missed ones fit into a run.
@@ -210,16 +210,17 @@ func (s *story) holders() []*host {
 		return nil
 	}
 	var out []*host
-	for _, h := range s.living() {
-		if h.node.Up() && h.catalog != nil && h.data != nil && logconf.Member(m.conf(), h.data.Dir.Identity().RaftID) {
+	for _, h := range s.currentHosts() {
+		if h.node.Up() && h.catalog != nil && h.data != nil &&
+			logconf.Contains(m.conf(), h.data.Dir.Identity().RaftID) {
 			out = append(out, h)
 		}
 	}
 	return out
 }
 
-// living are the hosts that have not been replaced.
-func (s *story) living() []*host {
+// currentHosts are the hosts that have not been replaced.
+func (s *story) currentHosts() []*host {
 	var out []*host
 	for _, h := range s.hosts {
 		if !h.gone {
@@ -231,14 +232,14 @@ func (s *story) living() []*host {
 
 // anyHost draws a host that has not been replaced.
 func (s *story) anyHost() *host {
-	living := s.living()
+	living := s.currentHosts()
 	return living[s.world.Rand().IntN(len(living))]
 }
 
 // master is the host of the newest master that any catalog knows, or nil.
 func (s *story) master() *host {
 	var newest *messages.ClusterRow
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		if !h.node.Up() || h.catalog == nil {
 			continue
 		}
@@ -260,7 +261,7 @@ func (s *story) hostOf(node string) *host {
 
 // serving reports whether every host runs and takes requests.
 func (s *story) serving() bool {
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		if !h.node.Up() || !h.ready {
 			return false
 		}
@@ -280,7 +281,7 @@ func (s *story) formed(n int) bool {
 	if s.params.NoFailover {
 		wanted = min(n, 2)
 	}
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		if h.catalog != nil && h.catalog.Cluster() != nil {
 			held++
 		}
@@ -304,7 +305,7 @@ func wantedVoters(n int) int {
 // state describes all hosts, for the text of a violation.
 func (s *story) state() string {
 	var b strings.Builder
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		fmt.Fprintf(&b, "%s up=%v ready=%v (%s)", h.name, h.node.Up(), h.ready, h.reason)
 		if err := h.node.Halted(); err != nil {
 			fmt.Fprintf(&b, " halted: %v", err)

@@ -22,14 +22,14 @@ func (n *siteNode) status() *messages.LinkStatus {
 	if err != nil {
 		return nil
 	}
-	heard := min(began, s.other.moment(status.Link.Report.Peer.GetNowUnixMs()))
-	if w.restoredAt != 0 && heard <= w.restoredAt { // it cannot know of the restore yet
+	seenAt := min(began, s.other.moment(status.Link.Report.Peer.GetNowUnixMs()))
+	if w.restoredAt != 0 && seenAt <= w.restoredAt { // it cannot know of the restore yet
 		return status
 	}
 	if status.State == link.StateInSync {
 		w.rolledBack = false
 		s.other.expect(began, s.name+" said in_sync")
-		s.expect(heard, s.name+" said in_sync")
+		s.expect(seenAt, s.name+" said in_sync")
 	}
 	for _, from := range w.sites() {
 		// Only a walk tells a cluster that was rolled back from one that has a new master.

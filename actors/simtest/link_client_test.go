@@ -65,8 +65,8 @@ func (w *twoSites) editOf(path string, row *messages.FileRow) *edit {
 	return nil
 }
 
-// clientPatience bounds a write in a site without faults of its own, whatever happens to the line or the other site.
-const clientPatience = time.Second
+// linkClientTimeout bounds a write in a site without faults of its own, whatever happens to the line or the other site.
+const linkClientTimeout = time.Second
 
 // editor changes a path whose file is old, or nil. It returns its edits and their outcome.
 type editor func(n *siteNode, path string, old *edit, row *messages.FileRow) ([]*edit, error)
@@ -90,7 +90,7 @@ func (n *siteNode) change(path string, do editor) error {
 			s.count("edit acknowledged")
 		}
 	}
-	if took := s.world.Elapsed() - began; !s.troubled && !refused && (err != nil || took > clientPatience) {
+	if took := s.world.Elapsed() - began; !s.troubled && !refused && (err != nil || took > linkClientTimeout) {
 		s.violate("a client of the healthy site %s waited %v for %s: %v", s.name, took, path, err)
 	}
 	return err

@@ -120,7 +120,7 @@ func (s *site) boot(h *host, rt runtime.Runtime) error {
 	c.Go(func() { n.links.Run(n.ctx) })
 	c.Go(func() {
 		for c.Sleep(n.ctx, s.duration(0, time.Duration(len(s.hosts))*600*time.Millisecond)) {
-			s.look(h)
+			s.checkHost(h)
 			c.Go(func() { n.status(); n.checkDue() })
 		}
 	})
@@ -129,7 +129,7 @@ func (s *site) boot(h *host, rt runtime.Runtime) error {
 
 // start runs f on any node that is up, if there is one.
 func (s *site) start(f func(*siteNode)) {
-	if up := slices.DeleteFunc(s.living(), func(h *host) bool { return !h.node.Up() }); len(up) > 0 {
+	if up := slices.DeleteFunc(s.currentHosts(), func(h *host) bool { return !h.node.Up() }); len(up) > 0 {
 		n := s.nodes[up[s.world.Rand().IntN(len(up))]]
 		n.Go(func() { f(n) })
 	}

@@ -20,7 +20,7 @@ var linkFaults = []struct {
 	{"master killed", true, func(s *site, _ time.Duration) { s.crash(s.masterOrAny(), false) }},
 	{"master paused", true, func(s *site, d time.Duration) { s.masterOrAny().node.Pause(d) }},
 	{"master cut off", true, func(s *site, _ time.Duration) { s.cutOff(s.masterOrAny()) }},
-	{"site loses power", true, func(s *site, _ time.Duration) { s.everybody(true) }},
+	{"site loses power", true, func(s *site, _ time.Duration) { s.crashAll(true) }},
 	{"quota", false, func(s *site, _ time.Duration) { s.start(func(n *siteNode) { n.setQuota(3 * hugeBytes) }) }},
 	{"switch", false, func(s *site, _ time.Duration) { s.operate("switched", (*siteNode).reverse) }},
 	{"promotion during a cut", false, func(s *site, d time.Duration) {
@@ -45,7 +45,7 @@ func (s *site) operate(what string, request func(*siteNode) error) {
 
 // keepWriting lets clients make edits until the faults end, also while the site is a target.
 func (s *site) keepWriting() {
-	if !s.calm {
+	if !s.faultsEnded {
 		s.start(func(n *siteNode) { n.changeAny() })
 		s.world.At(s.duration(0, 400*time.Millisecond), s.keepWriting)
 	}
@@ -97,7 +97,7 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 		s.restore(backup, random.IntN(2) == 0)
 	}
 	w.suffer()
-	w.a.calm, w.b.calm = true, true
+	w.a.faultsEnded, w.b.faultsEnded = true, true
 	w.world.Run(8 * time.Second) // every fault of a node and every request has ended by then
 	w.until("the line is well", func() bool { return w.wan.cuts+w.wan.rough == 0 })
 	for _, s := range w.sites() {

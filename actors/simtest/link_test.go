@@ -88,8 +88,8 @@ func TestLink_ALargeFileKeepsToTheBandwidthAndResumesAfterBothSitesLostPower(t *
 		to.must(func(n *siteNode) error { return n.setQuota(size * 5 / 4) }) // its parts must not count twice
 		file := from.change("large", writing(size))
 		w.until("most of it is sent", func() bool { return w.wan.content > size*3/4 })
-		from.everybody(true)
-		to.everybody(true)
+		from.crashAll(true)
+		to.crashAll(true)
 		w.endsWith([]*edit{file})
 		require.LessOrEqual(t, w.wan.content, size+8*pieceBytes, "more than the parts under way was sent again")
 	})

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	wanPatience = 4 * time.Second // of a caller
-	wanLatest   = 6 * time.Second // delay of a call that arrives late
+	wanTimeout = 4 * time.Second // of a caller
+	wanLatest  = 6 * time.Second // delay of a call that arrives late
 )
 
 // wan is the line between two sites.
@@ -75,7 +75,7 @@ func (n *siteNode) callPeer(ctx context.Context, call *messages.LinkCall) (*mess
 	default:
 		w.world.At(w.oneWay(), deliver)
 	}
-	if !n.awaitFor(ctx, wanPatience, func() bool { return answer != nil }) {
+	if !n.awaitFor(ctx, wanTimeout, func() bool { return answer != nil }) {
 		return nil, model.Errorf(model.CodeUnavailable, "link", "it does not answer")
 	}
 	if failure != nil {

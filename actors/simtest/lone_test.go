@@ -64,7 +64,7 @@ func TestStory_AStandbyThatComesBackTooLateKeepsWhatItsMasterHasForgotten(t *tes
 		master.turnOff(false)
 		master.restoreDisk(old)
 		id := standby.data.Dir.Identity().RaftID
-		standby.disowned = id
+		standby.staleRaftID = id
 		p.story.watch = newWatched() // what only the standby knows begins anew
 		master.turnOn()
 		p.story.world.Run(3 * time.Second)

@@ -17,7 +17,7 @@ func (s *story) freshAddress() string {
 // other hosts, their names, or a single name.
 func (s *story) joinList(h *host) []string {
 	var list []string
-	for _, other := range s.living() {
+	for _, other := range s.currentHosts() {
 		switch {
 		case other == h || other.node == nil:
 		case s.params.Seed%3 == 0:
@@ -50,7 +50,7 @@ func (s *story) move(hosts []*host, swap, powerLoss bool) {
 
 // moveSome moves all hosts, or a random subset.
 func (s *story) moveSome() {
-	hosts, random := slices.Clone(s.living()), s.world.Rand()
+	hosts, random := slices.Clone(s.currentHosts()), s.world.Rand()
 	random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	if random.IntN(2) == 0 {
 		hosts = hosts[:1+random.IntN(len(hosts))]

@@ -52,11 +52,11 @@ func (r *racer) Receive(ctx *runtime.Context, msg any) {
 		r.next(ctx)
 	case timeout:
 		if m.request == r.request {
-			r.told(ctx, &messages.Error{Code: string(model.CodeOutcomeUnknown)})
+			r.onOutcome(ctx, &messages.Error{Code: string(model.CodeOutcomeUnknown)})
 		}
 	case *messages.PutReply:
 		if m.Header.Request == r.request {
-			r.told(ctx, m.Error)
+			r.onOutcome(ctx, m.Error)
 		}
 	case *messages.OpenUploadReply:
 		r.step(ctx, m.Header, m.Error, func() { r.upload = m.Upload })
@@ -106,17 +106,17 @@ func (r *racer) step(ctx *runtime.Context, h *messages.Header, refused *messages
 	switch {
 	case h.Request != r.request:
 	case refused.GetCode() == string(model.CodeOutcomeUnknown):
-		r.told(ctx, &messages.Error{Code: string(model.CodeUnavailable)}) // a part makes no file
+		r.onOutcome(ctx, &messages.Error{Code: string(model.CodeUnavailable)}) // a part makes no file
 	case refused != nil:
-		r.told(ctx, refused)
+		r.onOutcome(ctx, refused)
 	default:
 		then()
 		r.send(ctx)
 	}
 }
 
-// told notes the end of a file.
-func (r *racer) told(ctx *runtime.Context, refused *messages.Error) {
+// onOutcome notes the end of a file.
+func (r *racer) onOutcome(ctx *runtime.Context, refused *messages.Error) {
 	r.request++ // answers that come late are passed over
 	key := r.tenant + r.path
 	switch model.Code(refused.GetCode()) {

@@ -145,7 +145,7 @@ func TestStory_AllVotersLoseTheirLogsAndEveryFileIsThereAgain(t *testing.T) {
 			// and what it has now survives the next loss of power.
 			require.Nil(t, p.put("/models/after", "after", nil).Error)
 			want["/models/after"] = "after"
-			p.story.calm = true
+			p.story.faultsEnded = true
 			require.True(t, p.story.checkAgreement(), "%v", p.story.bad)
 			p.story.checkCopies()
 			require.Empty(t, p.story.bad)

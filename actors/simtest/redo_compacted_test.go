@@ -62,7 +62,7 @@ func TestStory_WhatCompactionMovedInALostPartOfTheLogIsReadableAgain(t *testing.
 		for i, h := range others {
 			require.NoError(t, h.putBack(old[i].disk, "log", "snapshots"))
 		}
-		master.disowned = master.data.Dir.Identity().RaftID
+		master.staleRaftID = master.data.Dir.Identity().RaftID
 		p.story.watch = newWatched() // what only the master knows begins anew
 		for _, h := range others {
 			h.turnOn()

@@ -128,7 +128,7 @@ func (c *forgetfulCluster) lostChanges(files, cached []string) (want map[string]
 func (p *probe) comeBackUnderAnotherID(h *host) {
 	p.t.Helper()
 	h.turnOn()
-	back := func() bool { return h.ready && h.data.Dir.Identity().RaftID != h.disowned }
+	back := func() bool { return h.ready && h.data.Dir.Identity().RaftID != h.staleRaftID }
 	require.True(p.t, p.story.world.RunUntil(back, time.Minute), "%s", p.story.state())
 }
 
@@ -314,9 +314,9 @@ func TestStory_TwoNodesMakeTheSameChangesAgain(t *testing.T) {
 		p.story.world.Run(time.Second)
 		for _, h := range []*host{forgetful, master, witness} {
 			h.turnOff(false)
-			h.disowned = h.data.Dir.Identity().RaftID
+			h.staleRaftID = h.data.Dir.Identity().RaftID
 		}
-		forgetful.disowned = 0
+		forgetful.staleRaftID = 0
 		forgetful.restoreDisk(old)
 		p.story.watch = newWatched() // what only two of them know begins anew
 		for _, h := range append(lagging, forgetful) {

@@ -58,23 +58,24 @@ func (h *host) cutLog() error {
 	return nil
 }
 
-// fragileFor is how long a cluster needs to recover after a voter has lost log entries.
-const fragileFor = 4 * time.Second
+// logRecoveryTime is how long a cluster needs to recover after a voter has lost log entries.
+const logRecoveryTime = 4 * time.Second
 
 // restoreLog rolls a voter's log back to an earlier state while all other nodes are up, so that a majority still holds
 // the lost entries.
 func (s *story) restoreLog() {
-	if len(s.living()) == 2 {
+	if len(s.currentHosts()) == 2 {
 		s.restoreMastersLog()
 		return
 	}
 	h := s.anyHost()
-	if !h.node.Up() || len(s.living()) < 3 || s.params.NoFailover || !h.votes() {
+	if !h.node.Up() || len(s.currentHosts()) < 3 || s.params.NoFailover || !h.votes() {
 		return // only a running voter has a log to roll back
 	}
 	old := h.copyDisk()
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), func() {
-		if s.calm || s.world.Elapsed() < s.fragile || h.gone || !h.votes() || !s.serving() || s.hanging() ||
+		if s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil || h.gone || !h.votes() || !s.serving() ||
+			s.hanging() ||
 			h.node.Incarnation() != old.incarnation {
 			return
 		}
@@ -84,7 +85,7 @@ func (s *story) restoreLog() {
 
 func (s *story) putLogBack(h *host, old diskState) {
 	s.heal()
-	s.fragile = s.world.Elapsed() + fragileFor
+	s.noFaultsUntil = s.world.Elapsed() + logRecoveryTime
 	h.node.Crash(false)
 	if err := h.putBack(old.disk, "log", "snapshots"); err != nil {
 		s.violate("the log of %s cannot be put back: %v", h.name, err)
@@ -104,7 +105,8 @@ func (s *story) restoreMastersLog() {
 	var look func()
 	look = func() {
 		tries--
-		if tries == 0 || s.calm || s.world.Elapsed() < s.fragile || len(s.living()) != 2 || h.gone || !s.serving() ||
+		if tries == 0 || s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil || len(s.currentHosts()) != 2 || h.gone ||
+			!s.serving() ||
 			s.master() != h || s.hanging() || h.node.Incarnation() != old.incarnation {
 			return
 		}
@@ -171,15 +173,15 @@ func copyFile(from, to *vfs.MemFS, name string) error {
 func (h *host) votes() bool {
 	m := h.story.master()
 	return m != nil && m.conf != nil && h.data != nil && len(m.conf().VotersOutgoing) == 0 &&
-		len(m.conf().Voters) == wantedVoters(len(h.story.living())) &&
+		len(m.conf().Voters) == wantedVoters(len(h.story.currentHosts())) &&
 		slices.Contains(m.conf().Voters, h.data.Dir.Identity().RaftID)
 }
 
 // standby is the host of the learner beside the master.
 func (s *story) standby() *host {
 	m := s.master()
-	for _, h := range s.living() {
-		if h != m && h.data != nil && logconf.Member(m.conf(), h.data.Dir.Identity().RaftID) {
+	for _, h := range s.currentHosts() {
+		if h != m && h.data != nil && logconf.Contains(m.conf(), h.data.Dir.Identity().RaftID) {
 			return h
 		}
 	}

@@ -35,7 +35,7 @@ func (p *probe) requireThere(paths []string) {
 
 // other returns a living host that is none of these.
 func (s *story) other(not ...*host) *host {
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		if !slices.Contains(not, h) {
 			return h
 		}
@@ -261,7 +261,7 @@ func TestStory_WhatAnOldMasterKnowsAloneIsKeptWhenItComesBack(t *testing.T) {
 		p.story.world.HealAll()
 		forgetful.restoreDisk(old)
 		id := master.data.Dir.Identity().RaftID
-		master.disowned = id
+		master.staleRaftID = id
 		p.story.watch = newWatched() // what only the master knows begins anew
 		if !waits {
 			lagging.turnOn()
@@ -341,7 +341,7 @@ func TestStory_AllDisksRestoredFromDifferentMomentsMakeAClusterAgain(t *testing.
 			}
 		}
 		if late {
-			newest.disowned = newest.data.Dir.Identity().RaftID
+			newest.staleRaftID = newest.data.Dir.Identity().RaftID
 			require.True(t, p.story.world.RunUntil(func() bool {
 				return order[0].ready && order[1].ready
 			}, time.Minute), "%s", p.story.state())
@@ -350,7 +350,7 @@ func TestStory_AllDisksRestoredFromDifferentMomentsMakeAClusterAgain(t *testing.
 		}
 		require.True(t, p.story.world.RunUntil(func() bool {
 			return p.story.serving() && order[0].votes() && order[1].votes() && newest.votes() &&
-				newest.data.Dir.Identity().RaftID != newest.disowned
+				newest.data.Dir.Identity().RaftID != newest.staleRaftID
 		}, 2*time.Minute), "%d: %s", number, p.story.state())
 		p.host = p.story.master()
 		p.requireThere(paths[0])

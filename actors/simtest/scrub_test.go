@@ -184,10 +184,10 @@ func TestStory_TheCopyThatStaysIsReadBeforeTheOtherOneGoes(t *testing.T) {
 	require.Nil(t, r.Error)
 	require.True(t, p.story.world.RunUntil(func() bool {
 		now, ok := p.story.master().catalog.Volume(row.Id)
-		return ok && memberOn(now, drained) == nil
+		return ok && replicaOn(now, drained) == nil
 	}, 5*time.Minute), "%v", p.jobs(messages.JobKind_DRAIN))
 	now, _ := p.story.master().catalog.Volume(row.Id)
-	assert.True(t, memberOn(now, liar).Verified, "%v", now)
+	assert.True(t, replicaOn(now, liar).Verified, "%v", now)
 	p.readBack()
 }
 
@@ -207,7 +207,7 @@ func TestStory_ACopyOfAWorkerThatWasGivenUpStaysNamedWhileTheOtherOneIsBad(t *te
 		}
 	}
 	require.NotNil(t, row)
-	require.True(t, len(row.Members) == 2 && memberOn(row, liar).GetVerified() && memberOn(row, away).GetVerified(),
+	require.True(t, len(row.Members) == 2 && replicaOn(row, liar).GetVerified() && replicaOn(row, away).GetVerified(),
 		"%v", row)
 	p.host = liar
 	p.noScrub()
@@ -219,8 +219,8 @@ func TestStory_ACopyOfAWorkerThatWasGivenUpStaysNamedWhileTheOtherOneIsBad(t *te
 	}, time.Minute))
 	p.story.world.Run(time.Minute)
 	now, _ := liar.catalog.Volume(row.Id)
-	assert.True(t, memberOn(now, liar).GetDamaged(), "it was read before the other one was to go: %v", now)
-	require.NotNil(t, memberOn(now, away), "its copy is no longer named, though the other one is bad: %v", now)
+	assert.True(t, replicaOn(now, liar).GetDamaged(), "it was read before the other one was to go: %v", now)
+	require.NotNil(t, replicaOn(now, away), "its copy is no longer named, though the other one is bad: %v", now)
 	away.turnOn()
 	p.wholeAgain("after its return")
 	p.readBack()

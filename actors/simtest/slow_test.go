@@ -124,7 +124,7 @@ func TestStory_RepairCopiesToASlowDiskOnlyWhereNoOtherIsFree(t *testing.T) {
 	dies.gone = true
 	p.wholeAgain("after a worker died")
 	for _, row := range p.catalogRows() {
-		if row.State == messages.VolumeState_SEALED && row.Tier != 1 && memberOn(row, slow) != nil {
+		if row.State == messages.VolumeState_SEALED && row.Tier != 1 && replicaOn(row, slow) != nil {
 			assert.Contains(t, held, row.Id, "volume %d could have its copy on another disk", row.Id)
 		}
 	}

@@ -56,25 +56,25 @@ type story struct {
 	prefix string                             // of the names of its nodes, if the world has another cluster
 	booted func(*host, runtime.Runtime) error // starts what a node runs beside its actors; may be nil
 
-	values   values
-	history  []operation
-	fired    map[string]int
-	bad      []string
-	seen     map[string]bool // violations reported already
-	working  int
-	calm     bool              // no more faults
-	fragile  time.Duration     // no faults until then: a voter has lost log entries
-	powerCut bool              // unsynced data may be gone: tier 3 may have lost some
-	replaced bool              // a disk is gone, and with it any single copies
-	limited  bool              // the cluster has a background limit
-	added    int               // machines, beside those that replace others
-	places   int               // addresses given to hosts so far
-	drained  []string          // nodes
-	lied     map[uint64]string // node with the corrupted copy, by volume
-	scrubbed bool              // the final scrub has run
-	operator runtime.Runtime
-	calmAt   uint64 // log index at which the faults had ended
-	batches  bool   // clients send some of their puts together
+	values        values
+	history       []operation
+	fired         map[string]int
+	bad           []string
+	seen          map[string]bool // violations reported already
+	working       int
+	faultsEnded   bool              // no more faults
+	noFaultsUntil time.Duration     // no faults until then: a voter has lost log entries
+	powerCut      bool              // unsynced data may be gone: tier 3 may have lost some
+	replaced      bool              // a disk is gone, and with it any single copies
+	limited       bool              // the cluster has a background limit
+	added         int               // machines, beside those that replace others
+	places        int               // addresses given to hosts so far
+	drained       []string          // nodes
+	corruptedOn   map[uint64]string // node with the corrupted copy, by volume
+	scrubbed      bool              // the final scrub has run
+	operator      runtime.Runtime
+	faultsEndedAt uint64 // log index at which the faults had ended
+	batches       bool   // clients send some of their puts together
 	// pipelined: clients send some of their writes to one path without waiting for answers.
 	pipelined  bool
 	chaotic    bool          // messages are lost and reordered
@@ -103,7 +103,7 @@ func Run(p Params) Outcome {
 	s.schedule(rand.New(rand.NewPCG(p.Seed, 0x6661756c)), p.Horizon)
 	s.scheduleQuotas(p.Horizon)
 	s.world.Run(p.Horizon)
-	s.settle()
+	s.converge()
 	return Outcome{
 		Hash: s.world.TraceHash(), Events: s.world.Events(), Elapsed: s.world.Elapsed(),
 		History: s.history, Fired: s.fired, Violations: s.bad,
@@ -114,7 +114,7 @@ func Run(p Params) Outcome {
 func newStory(p Params) *story {
 	s := &story{
 		params: p, fired: make(map[string]int), values: values{byContent: make(map[contentKey]string)},
-		seen: make(map[string]bool), lied: make(map[uint64]string),
+		seen: make(map[string]bool), corruptedOn: make(map[uint64]string),
 		random: rand.New(rand.NewPCG(p.Seed, 0x6e6f6465)), watch: newWatched(),
 	}
 	var log slog.Handler = slog.DiscardHandler
@@ -163,10 +163,10 @@ func (s *story) violate(format string, args ...any) {
 	s.bad = append(s.bad, fmt.Sprintf("at %v: ", s.world.Elapsed())+text)
 }
 
-// settle ends the faults and checks what must hold then (invariants 1, 11, 12): every node serves again, every client
+// converge ends the faults and checks what must hold then (invariants 1, 11, 12): every node serves again, every client
 // gets an answer, and after one more power loss of all nodes everything acknowledged is there.
-func (s *story) settle() {
-	s.calm = true
+func (s *story) converge() {
+	s.faultsEnded = true
 	s.heal()
 	if !s.world.RunUntil(func() bool { return s.working == 0 && s.serving() && !s.hanging() }, 5*time.Minute) {
 		s.violate("no progress: %d clients still wait; %s", s.working, s.state())
@@ -180,7 +180,7 @@ func (s *story) settle() {
 	s.scrubAll()
 	s.checkCopies()
 	s.checkState()
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		h.older = false
 		h.node.Crash(true)
 	}
@@ -202,20 +202,20 @@ func (s *story) settle() {
 
 // hanging reports whether any disk still hangs. A hang ends by itself.
 func (s *story) hanging() bool {
-	return slices.ContainsFunc(s.living(), func(h *host) bool { return h.node.DiskHangs() })
+	return slices.ContainsFunc(s.currentHosts(), func(h *host) bool { return h.node.DiskHangs() })
 }
 
 // heal ends every lasting fault.
 func (s *story) heal() {
 	s.setChaos(sim.Chaos{})
 	s.world.HealAll()
-	for _, h := range s.living() {
+	for _, h := range s.currentHosts() {
 		h.node.SetClockRate(1)
 		h.node.SetWallClock(0)
 		h.node.FS().CrashAfter(0, nil)
 		h.node.FS().FailNextSync("", 0)
 		h.node.FS().SetCapacity(0)
-		for _, other := range s.living() {
+		for _, other := range s.currentHosts() {
 			if h != other {
 				s.world.SetDelay(h.name, other.name, ordinaryDelay)
 			}

@@ -9,7 +9,7 @@ import (
 // upgradeOne restarts a node with the newest program.
 func (s *story) upgradeOne() {
 	h := s.anyHost()
-	for _, other := range s.living() {
+	for _, other := range s.currentHosts() {
 		if other.older {
 			h = other
 		}
@@ -20,17 +20,17 @@ func (s *story) upgradeOne() {
 
 // checkVersion checks that the cluster reaches the newest version that all of its nodes know.
 func (s *story) checkVersion() {
-	var stand upgrade.Stand
+	var progress upgrade.Progress
 	if !s.world.RunUntil(func() bool {
 		m := s.master()
 		if m == nil {
 			return false
 		}
 		nodes, rows := m.catalog.Workers()
-		stand = upgrade.Of(m.catalog.Cluster(), nodes, rows)
-		return stand.Version == stand.Known
+		progress = upgrade.Of(m.catalog.Cluster(), nodes, rows)
+		return progress.Version == progress.Known
 	}, 30*time.Second) {
 		s.violate("the cluster works as version %d, though all of its nodes know version %d",
-			stand.Version, stand.Known)
+			progress.Version, progress.Known)
 	}
 }

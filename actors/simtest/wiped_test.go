@@ -54,7 +54,7 @@ func TestStory_AVoterWhoseLogWasWipedDoesNotVoteUnderItsOldID(t *testing.T) {
 			assert.Equal(t, model.CodeConflict, model.CodeOf(err),
 				"%v of %s: there is no log to take over with: %v", dirs, victim.name, err)
 			assert.ErrorContains(t, err, dirs[0]+"/ is empty")
-			for _, h := range p.story.living() {
+			for _, h := range p.story.currentHosts() {
 				p.host = h
 			}
 			assert.Equal(t, "acknowledged", p.value("/models/a"))

@@ -29,32 +29,32 @@ func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Durat
 	return wait
 }
 
-// askBandwidth asks the master's node whether the job may fetch the piece now. A retry keeps the request number, so
+// requestBandwidth asks the master's node whether the job may fetch the piece now. A retry keeps the request number, so
 // that the bytes are granted only once.
-func (w *Worker) askBandwidth(ctx *runtime.Context, s *settling) {
+func (w *Worker) requestBandwidth(ctx *runtime.Context, s *settling) {
 	ctx.Request(actor.NewPID(s.to.GetAddress(), w.cfg.RepairPath), &messages.AskBandwidth{
-		Header: &messages.Header{Request: s.asked}, Job: s.ask.Job, Bytes: s.bytes, Volume: s.ask.Volume,
+		Header: &messages.Header{Request: s.requestID}, Job: s.req.Job, Bytes: s.bytes, Volume: s.req.Volume,
 	})
-	ctx.After(grantPatience, settleDue{s.ask.Volume, s.asked})
+	ctx.After(grantTimeout, settleDue{s.req.Volume, s.requestID})
 }
 
 func (w *Worker) onBandwidthSilent(ctx *runtime.Context, s *settling) {
 	if s.silent++; s.silent < maxSilent {
-		w.askBandwidth(ctx, s)
+		w.requestBandwidth(ctx, s)
 		return
 	}
-	w.endSettle(ctx, s, &settled{ask: s.ask, end: s.end, err: model.Errorf(model.CodeUnavailable, "settle volume",
-		"the master of job %d does not answer; order it again", s.ask.Job)})
+	w.endSettle(ctx, s, &settled{req: s.req, end: s.end, err: model.Errorf(model.CodeUnavailable, "settle volume",
+		"the master of job %d does not answer; order it again", s.req.Job)})
 }
 
 // onGranted continues with the piece, or ends the settling if the master refused the bandwidth.
 func (w *Worker) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 	s := w.settling[m.Volume]
-	if s == nil || s.awaits != awaitGrant || s.asked != m.Header.GetRequest() {
+	if s == nil || s.awaits != awaitGrant || s.requestID != m.Header.GetRequest() {
 		return
 	}
 	if err := m.Error.Err("ask bandwidth"); err != nil {
-		w.endSettle(ctx, s, &settled{ask: s.ask, end: s.end, err: err})
+		w.endSettle(ctx, s, &settled{req: s.req, end: s.end, err: err})
 		return
 	}
 	if m.Bytes != 0 {
@@ -70,6 +70,6 @@ func (w *Worker) takeTurn(ctx *runtime.Context, s *settling) {
 		w.fetch(ctx, s)
 		return
 	}
-	s.awaits, s.asked = awaitTurn, ctx.Rand()
-	ctx.After(wait, settleDue{s.ask.Volume, s.asked})
+	s.awaits, s.requestID = awaitTurn, ctx.Rand()
+	ctx.After(wait, settleDue{s.req.Volume, s.requestID})
 }

@@ -67,8 +67,8 @@ func (w *Worker) onProbed(ctx *runtime.Context, err error) {
 	w.disk = diskHealth{}
 }
 
-// filesPerLook is how many copies each capacity reading checks for deleted files.
-const filesPerLook = 1000
+// filesPerCheck is how many copies each capacity reading checks for deleted files.
+const filesPerCheck = 1000
 
 // restoreFiles restores volume files that were deleted while the node was running. A copy that cannot be restored is
 // marked as damaged, and the master rebuilds it from another copy.
@@ -118,7 +118,7 @@ func (w *Worker) readCapacity(ctx *runtime.Context, extra bool) {
 		if probe {
 			r.probeErr = datadir.ProbeDisk(fs)
 		}
-		r.missing, r.gone = volumes.MissingFiles(filesPerLook)
+		r.missing, r.gone = volumes.MissingFiles(filesPerCheck)
 		return r
 	})
 }
@@ -149,11 +149,11 @@ func (w *Worker) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 		}
 	}
 	w.capacity.SyncMicros = w.syncMicros
-	w.tellCapacity(ctx)
+	w.reportCapacity(ctx)
 	w.announceDamage(ctx, states)
 	w.checkSuspects(ctx)
 	w.planScrub(ctx, states)
-	w.scrubOn(ctx)
+	w.continueScrub(ctx)
 }
 
 func (w *Worker) capacityReport(ctx *runtime.Context, m *capacityRead, states []volume.State) *messages.CapacityReport {

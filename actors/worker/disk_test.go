@@ -50,8 +50,8 @@ func TestCapacityReport_ReachesANewMasterWhoseEpochDoesNotFitOnTheDisk(t *testin
 	r.world.Run(2 * time.Second)
 	assert.NotNil(t, r.open(1, 0).Error)
 	r.world.Run(2 * time.Second)
-	report, ok := r.heard[len(r.heard)-1].(*messages.CapacityReport)
-	assert.True(t, ok && !report.AcceptsWrites, "%v", r.heard)
+	report, ok := r.received[len(r.received)-1].(*messages.CapacityReport)
+	assert.True(t, ok && !report.AcceptsWrites, "%v", r.received)
 }
 
 func TestTurns_UsersGoFirst(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 // dropped is the result of deleting a copy.
 type dropped struct {
 	to  *actor.PID
-	ask *messages.DropCopy
+	req *messages.DropCopy
 	err error
 }
 
@@ -22,13 +22,13 @@ type dropped struct {
 func (w *Worker) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCopy) {
 	switch s := w.settling[m.Volume]; {
 	case s == nil:
-	case s.ask.ReplicaGen > m.ReplicaGen:
-		w.onDropped(ctx, &dropped{to: to, ask: m, err: model.Errorf(model.CodeConflict, "drop copy",
-			"volume %d is being settled as replica generation %d; it stays", m.Volume, s.ask.ReplicaGen)})
+	case s.req.ReplicaGen > m.ReplicaGen:
+		w.onDropped(ctx, &dropped{to: to, req: m, err: model.Errorf(model.CodeConflict, "drop copy",
+			"volume %d is being settled as replica generation %d; it stays", m.Volume, s.req.ReplicaGen)})
 		return
-	case s.ask.ReplicaGen == m.ReplicaGen:
+	case s.req.ReplicaGen == m.ReplicaGen:
 		w.endSettle(ctx, s, &settled{
-			ask: s.ask, end: s.end,
+			req: s.req, end: s.end,
 			err: model.Errorf(model.CodeConflict, "settle volume", "the copy of volume %d is dropped", m.Volume),
 		})
 	}
@@ -39,7 +39,7 @@ func (w *Worker) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropC
 		delete(w.open, m.Volume)
 	}
 	volumes, fence := w.cfg.Volumes, named && !state.Fenced && !state.Broken
-	ctx.Offload(func() any { return &dropped{to: to, ask: m, err: drop(volumes, m, fence)} })
+	ctx.Offload(func() any { return &dropped{to: to, req: m, err: drop(volumes, m, fence)} })
 }
 
 func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {
@@ -57,13 +57,13 @@ func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {
 
 func (w *Worker) onDropped(ctx *runtime.Context, m *dropped) {
 	if m.err == nil {
-		ctx.Log().Info("a copy was dropped", "volume", m.ask.Volume, "replica_gen", m.ask.ReplicaGen,
-			"set_aside", m.ask.SetAside, "cause", m.ask.Cause)
+		ctx.Log().Info("a copy was dropped", "volume", m.req.Volume, "replica_gen", m.req.ReplicaGen,
+			"set_aside", m.req.SetAside, "cause", m.req.Cause)
 		w.readCapacity(ctx, true) // report the freed space at once
 	}
-	w.noteDisk(ctx, m.ask.Volume, m.err)
+	w.noteDisk(ctx, m.req.Volume, m.err)
 	ctx.Send(m.to, &messages.DropCopyReply{
-		Header: messages.ReplyHeader(m.ask.Header), Volume: m.ask.Volume, ReplicaGen: m.ask.ReplicaGen,
+		Header: messages.ReplyHeader(m.req.Header), Volume: m.req.Volume, ReplicaGen: m.req.ReplicaGen,
 		Node: string(ctx.Runtime().Node()), Error: messages.FromError(m.err),
 	})
 }

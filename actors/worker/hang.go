@@ -14,7 +14,7 @@ import (
 // on a frozen file system. The process still sends heartbeats, so only the worker itself can detect this. It treats the
 // disk as failing until a probe succeeds.
 
-// workWaits is the timeout of the worker's own disk operations, in multiples of AppendPatience. One operation may need
+// workWaits is the timeout of the worker's own disk operations, in multiples of AppendTimeout. One operation may need
 // several syncs.
 const workWaits = 2
 
@@ -67,8 +67,8 @@ type probed struct{ err error }
 // atDisk does work outside the mailbox, and watches how long it takes.
 func (w *Worker) atDisk(ctx *runtime.Context, work func() any) {
 	number := w.atWork.begin(ctx.Now())
-	if !w.looking {
-		w.looking = true
+	if !w.diskTimerSet {
+		w.diskTimerSet = true
 		ctx.After(checkEvery, diskDue{})
 	}
 	ctx.Offload(func() any { return &fromDisk{number, work()} })
@@ -85,12 +85,12 @@ func (w *Worker) onFromDisk(ctx *runtime.Context, m *fromDisk) {
 
 // onDiskDue checks whether a disk operation has timed out.
 func (w *Worker) onDiskDue(ctx *runtime.Context) {
-	w.looking = len(w.atWork.pending) > 0
-	if !w.looking {
+	w.diskTimerSet = len(w.atWork.pending) > 0
+	if !w.diskTimerSet {
 		return
 	}
 	ctx.After(checkEvery, diskDue{})
-	if ctx.Now().Sub(w.atWork.oldest(ctx.Now())) > workWaits*w.cfg.AppendPatience {
+	if ctx.Now().Sub(w.atWork.oldest(ctx.Now())) > workWaits*w.cfg.AppendTimeout {
 		w.diskHangs(ctx)
 	}
 }
@@ -113,10 +113,10 @@ func (w *Worker) diskHangs(ctx *runtime.Context) {
 	}
 	w.capacity = proto.CloneOf(w.capacity)
 	w.capacity.Failing, w.capacity.AcceptsWrites, w.capacity.WritableBytes = d.failing, false, 0
-	w.tellCapacity(ctx)
+	w.reportCapacity(ctx)
 }
 
-func (w *Worker) tellCapacity(ctx *runtime.Context) {
+func (w *Worker) reportCapacity(ctx *runtime.Context) {
 	ctx.Send(w.master, w.capacity)
 	ctx.Send(ctx.Runtime().Local(w.cfg.MemberPath), w.capacity)
 }

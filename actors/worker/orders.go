@@ -33,7 +33,7 @@ func (w *Worker) onOrder(ctx *runtime.Context, m orderMessage) {
 		w.refuse(ctx, o,
 			model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
 	case epoch == w.epoch && !w.raising:
-		w.obey(ctx, o)
+		w.execute(ctx, o)
 	case len(w.orders) >= maxOrders:
 		w.refuse(ctx, o, model.Errorf(model.CodeOverloaded, "obey", "%d commands of masters wait", len(w.orders)))
 	default:
@@ -90,14 +90,14 @@ func (w *Worker) again(ctx *runtime.Context, o order) {
 		w.refuse(ctx, o,
 			model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
 	case epoch == w.epoch && !w.raising:
-		w.obey(ctx, o)
+		w.execute(ctx, o)
 	default:
 		w.orders = append(w.orders, o)
 		w.raise(ctx, epoch)
 	}
 }
 
-func (w *Worker) obey(ctx *runtime.Context, o order) {
+func (w *Worker) execute(ctx *runtime.Context, o order) {
 	w.master = actor.NewPID(o.from.GetAddress(), w.cfg.CoordinatorPath)
 	switch m := o.m.(type) {
 	case *messages.ReportVolumes:
@@ -130,13 +130,13 @@ func (w *Worker) refuse(ctx *runtime.Context, o order, err error) {
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node, Error: e,
 		})
 	case *messages.SettleVolume:
-		w.settleReply(ctx, o.from, m.Header, &settled{ask: m, err: err})
+		w.settleReply(ctx, o.from, m.Header, &settled{req: m, err: err})
 	case *messages.DropCopy:
 		ctx.Send(o.from, &messages.DropCopyReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node, Error: e,
 		})
 	case *messages.VerifyCopy:
-		w.verified(ctx, &verifyAsk{o.from, m}, err)
+		w.verified(ctx, &verifyRequest{o.from, m}, err)
 	case *messages.ScrubCopies:
 		ctx.Send(o.from, &messages.ScrubCopiesReply{
 			Header: messages.ReplyHeader(m.Header), Job: m.Job, Node: node, Error: e,

@@ -41,7 +41,7 @@ const readPause = time.Second
 func (w *Worker) readsHang(ctx *runtime.Context) error {
 	now := ctx.Now()
 	switch {
-	case now.Sub(w.reads.oldest(now)) <= workWaits*w.cfg.AppendPatience, now.Sub(w.readEnded) < readPause:
+	case now.Sub(w.reads.oldest(now)) <= workWaits*w.cfg.AppendTimeout, now.Sub(w.readEnded) < readPause:
 		return nil
 	case now.Sub(w.readTried) >= readPause:
 		w.readTried = now

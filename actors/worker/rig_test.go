@@ -19,14 +19,14 @@ import (
 
 // rig is one worker with a simulated disk; the test plays its master and the gateways.
 type rig struct {
-	t       *testing.T
-	world   *sim.World
-	node    *sim.Node // of the worker
-	master  *sim.Node
-	volumes *volume.Store // of the worker's newest life
-	term    uint64        // of the orders
-	request uint64
-	heard   []proto.Message
+	t        *testing.T
+	world    *sim.World
+	node     *sim.Node // of the worker
+	master   *sim.Node
+	volumes  *volume.Store // of the worker's newest life
+	term     uint64        // of the orders
+	request  uint64
+	received []proto.Message
 }
 
 type actorFunc func(ctx *runtime.Context, msg any)
@@ -43,7 +43,7 @@ func newRig(t *testing.T, seed uint64) *rig {
 	_, err := r.master.Runtime().SpawnRoot(masterPath, func() runtime.Actor {
 		return actorFunc(func(_ *runtime.Context, msg any) {
 			if m, ok := msg.(proto.Message); ok {
-				r.heard = append(r.heard, m)
+				r.received = append(r.received, m)
 			}
 		})
 	})
@@ -63,7 +63,7 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	_, err = rt.SpawnRoot(workerPath, func() runtime.Actor {
 		return New(Config{
 			Volumes: r.volumes, Path: workerPath, CoordinatorPath: masterPath, RepairPath: "repair",
-			MemberPath: "member", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendPatience: time.Second,
+			MemberPath: "member", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendTimeout: time.Second,
 			Epoch: dir.Identity().HighestEpoch, UpdateNode: dir.UpdateNode,
 		})
 	})
@@ -96,7 +96,7 @@ type reply interface {
 
 // answerTo returns the answer of a type to a request, if it has come.
 func answerTo[R reply](r *rig, request uint64) (answer R, ok bool) {
-	for _, m := range r.heard {
+	for _, m := range r.received {
 		if x, is := m.(R); is && x.GetHeader().GetRequest() == request {
 			return x, true
 		}

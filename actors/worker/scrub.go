@@ -27,20 +27,20 @@ const (
 // job, then the routine checks, least recently checked first.
 type scrub struct {
 	turns
-	checked map[uint64]time.Time // last check of each volume since the actor started
-	first   uint64               // random first volume, so that frequent restarts skip no copy
-	due     []uint64
-	doubted []uint64
-	job     *scrubJob
-	now     *check
+	checked  map[uint64]time.Time // last check of each volume since the actor started
+	first    uint64               // random first volume, so that frequent restarts skip no copy
+	due      []uint64
+	suspects []uint64
+	job      *scrubJob
+	now      *check
 }
 
 // check is the copy that is being read.
 type check struct {
 	volume uint64
 	by     checkedBy
-	job    *scrubJob  // byJob
-	ask    *verifyAsk // byOrder
+	job    *scrubJob      // byJob
+	req    *verifyRequest // byOrder
 	copy   *volume.Check
 	paid   uint64 // bytes of the step under way
 
@@ -50,7 +50,7 @@ type check struct {
 type checkedBy uint8
 
 const (
-	byDoubt checkedBy = iota
+	bySuspicion checkedBy = iota
 	byJob
 	bySelf
 	byOrder // runs concurrently, under the node's background limit
@@ -95,12 +95,12 @@ func scrubbed(s *volume.State) bool {
 // onCheckCopy queues a suspect copy ahead of all other kinds of checks.
 func (w *Worker) onCheckCopy(ctx *runtime.Context, m *messages.CheckCopy) {
 	s := &w.scrub
-	if len(s.doubted) >= maxChecks || slices.Contains(s.doubted, m.Volume) ||
-		s.now != nil && s.now.by == byDoubt && s.now.volume == m.Volume {
+	if len(s.suspects) >= maxChecks || slices.Contains(s.suspects, m.Volume) ||
+		s.now != nil && s.now.by == bySuspicion && s.now.volume == m.Volume {
 		return
 	}
-	s.doubted = append(s.doubted, m.Volume)
-	w.scrubOn(ctx)
+	s.suspects = append(s.suspects, m.Volume)
+	w.continueScrub(ctx)
 }
 
 // checkSuspects queues the copies in which local reads found errors.
@@ -132,7 +132,7 @@ func (w *Worker) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.Sc
 	}
 	j := s.job
 	j.bytesPerSecond, j.paused = m.BytesPerSecond, m.Pause
-	w.scrubOn(ctx)
+	w.continueScrub(ctx)
 	running := s.now != nil && s.now.job == j
 	ctx.Send(to, &messages.ScrubCopiesReply{
 		Header: messages.ReplyHeader(m.Header), Job: j.id, Node: string(ctx.Runtime().Node()),
@@ -141,16 +141,16 @@ func (w *Worker) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.Sc
 	})
 }
 
-// scrubOn begins the next check, if there is one and none is under way.
-func (w *Worker) scrubOn(ctx *runtime.Context) {
+// continueScrub begins the next check, if there is one and none is under way.
+func (w *Worker) continueScrub(ctx *runtime.Context) {
 	s := &w.scrub
 	if s.now != nil {
 		return
 	}
 	c := &check{}
 	switch {
-	case len(s.doubted) > 0:
-		c.volume, s.doubted = s.doubted[0], s.doubted[1:]
+	case len(s.suspects) > 0:
+		c.volume, s.suspects = s.suspects[0], s.suspects[1:]
 	case s.job != nil && len(s.job.left) > 0 && !s.job.paused:
 		c.by, c.job, c.volume, s.job.left = byJob, s.job, s.job.left[0], s.job.left[1:]
 	case len(s.due) > 0 && w.settings.GetScrubBytesPerSecond() > 0:
@@ -205,7 +205,7 @@ func (w *Worker) onCheckOpened(ctx *runtime.Context, m *checkOpened) {
 // scrubRate returns the rate limit of c in bytes per second.
 func (w *Worker) scrubRate(c *check) uint64 {
 	switch c.by {
-	case byDoubt:
+	case bySuspicion:
 		return checkBytesPerSecond
 	case byJob:
 		return c.job.bytesPerSecond
@@ -276,7 +276,7 @@ func (w *Worker) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 		s.now = nil
 	}
 	if c.abandoned && m.err == nil {
-		w.scrubOn(ctx)
+		w.continueScrub(ctx)
 		return
 	}
 	if s.checked == nil {
@@ -304,18 +304,18 @@ func (w *Worker) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 			w.announceDamage(ctx, []volume.State{state})
 		}
 	}
-	w.scrubOn(ctx)
+	w.continueScrub(ctx)
 }
 
 // announceDamage reports damaged copies to the master. Each capacity report repeats this until they are repaired.
 func (w *Worker) announceDamage(ctx *runtime.Context, states []volume.State) {
-	told := 0
+	reported := 0
 	for i := range states {
 		s := &states[i]
 		if s.Damage == "" {
 			continue
 		}
-		if told++; told > maxAnnounced {
+		if reported++; reported > maxAnnounced {
 			return // the rest is in the reports of volumes
 		}
 		ctx.Send(w.master, &messages.CopyDamaged{

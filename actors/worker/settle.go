@@ -20,21 +20,21 @@ const maxSettling = 8
 // settling is the progress of settling one copy of a sealed volume. It waits for one event at a time: awaits is the
 // kind of event, and asked is its request number.
 type settling struct {
-	to     *actor.PID
-	header *messages.Header
-	ask    *messages.SettleVolume
-	end    uint64 // current length of the copy
-	source int    // index of the source for the next piece
-	round  int    // complete fetches that failed verification
-	awaits await
-	asked  uint64 // number of the pending request
-	bytes  uint64 // of the piece under way
-	silent int    // times the master did not answer
+	to        *actor.PID
+	header    *messages.Header
+	req       *messages.SettleVolume
+	end       uint64 // current length of the copy
+	source    int    // index of the source for the next piece
+	round     int    // complete fetches that failed verification
+	awaits    await
+	requestID uint64 // number of the pending request
+	bytes     uint64 // of the piece under way
+	silent    int    // times the master did not answer
 
-	making bool   // the next piece starts a new copy
-	why    string // why the existing copy is replaced; empty if it is not
-	made   bool   // this order fetched every byte from the sources
-	beside *volume.Replacement
+	startsCopy  bool   // the next piece starts a new copy
+	why         string // why the existing copy is replaced; empty if it is not
+	made        bool   // this order fetched every byte from the sources
+	replacement *volume.Replacement
 }
 
 // await is what a settling waits for.
@@ -48,30 +48,30 @@ const (
 )
 
 type settleDue struct {
-	volume, asked uint64
+	volume, requestID uint64
 }
 
 // settleVolume starts to make the local copy match the volume's row in the catalog.
 func (w *Worker) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.SettleVolume) {
 	s := w.settling[m.Volume]
 	switch {
-	case s != nil && sameSettle(s.ask, m):
+	case s != nil && sameSettle(s.req, m):
 		s.to, s.header = to, m.Header // a retry; the reply follows when the work ends
 		return
-	case s != nil && s.ask.ReplicaGen > m.ReplicaGen:
-		w.settleReply(ctx, to, m.Header, &settled{ask: m, err: model.Errorf(model.CodeConflict, "settle volume",
-			"volume %d is being settled as replica generation %d, which is newer than %d", m.Volume, s.ask.ReplicaGen,
+	case s != nil && s.req.ReplicaGen > m.ReplicaGen:
+		w.settleReply(ctx, to, m.Header, &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
+			"volume %d is being settled as replica generation %d, which is newer than %d", m.Volume, s.req.ReplicaGen,
 			m.ReplicaGen)})
 		return
 	case s == nil && len(w.settling) >= maxSettling:
-		w.settleReply(ctx, to, m.Header, &settled{ask: m, err: model.Errorf(model.CodeOverloaded, "settle volume",
+		w.settleReply(ctx, to, m.Header, &settled{req: m, err: model.Errorf(model.CodeOverloaded, "settle volume",
 			"%d copies are being settled; order it again later", maxSettling)})
 		return
 	}
 	if s != nil {
-		w.giveUp(ctx, s.beside)
+		w.giveUp(ctx, s.replacement)
 	}
-	w.settling[m.Volume] = &settling{to: to, header: m.Header, ask: m}
+	w.settling[m.Volume] = &settling{to: to, header: m.Header, req: m}
 	w.endAppends(ctx, m)
 	volumes := w.cfg.Volumes
 	ctx.Offload(func() any { return firstSettle(volumes, m) })
@@ -95,35 +95,35 @@ func (w *Worker) endAppends(ctx *runtime.Context, m *messages.SettleVolume) {
 
 // onSettled handles the result of a disk step: it requests the next piece or ends the settling.
 func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
-	s := w.settling[m.ask.Volume]
-	if s == nil || s.ask != m.ask {
-		w.giveUp(ctx, m.beside)
+	s := w.settling[m.req.Volume]
+	if s == nil || s.req != m.req {
+		w.giveUp(ctx, m.replacement)
 		return
 	}
-	s.end, s.beside = m.end, m.beside
-	w.noteDisk(ctx, m.ask.Volume, m.err)
+	s.end, s.replacement = m.end, m.replacement
+	w.noteDisk(ctx, m.req.Volume, m.err)
 	switch {
 	case m.absent:
-		s.making, s.why = true, m.why
-	case m.discarded && s.round >= len(s.ask.Sources):
-		w.endSettle(ctx, s, &settled{ask: s.ask, err: model.Errorf(model.CodeCorrupt, "settle volume",
-			"what %s have of volume %d is not what was sealed; check their copies", strings.Join(s.ask.Sources, ", "),
-			s.ask.Volume)})
+		s.startsCopy, s.why = true, m.why
+	case m.discarded && s.round >= len(s.req.Sources):
+		w.endSettle(ctx, s, &settled{req: s.req, err: model.Errorf(model.CodeCorrupt, "settle volume",
+			"what %s have of volume %d is not what was sealed; check their copies", strings.Join(s.req.Sources, ", "),
+			s.req.Volume)})
 		return
 	case m.discarded:
-		s.making, s.made = true, false
+		s.startsCopy, s.made = true, false
 	case m.err == nil && m.digest == nil:
 		// more to fetch
 	case model.CodeOf(m.err) == model.CodeCorrupt && s.made:
 		w.discard(ctx, s)
 		return
 	case model.CodeOf(m.err) == model.CodeCorrupt:
-		s.making, s.why = true, m.err.Error()
+		s.startsCopy, s.why = true, m.err.Error()
 	default:
 		w.endSettle(ctx, s, m)
 		return
 	}
-	if s.making && s.ask.SealedEnd <= volume.DataStart {
+	if s.startsCopy && s.req.SealedEnd <= volume.DataStart {
 		w.fill(ctx, s, nil)
 		return
 	}
@@ -133,28 +133,28 @@ func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 // discard deletes a fetched copy that does not match the seal. One of the sources used must be damaged, so it tells
 // them to check their copies and starts over with the next source.
 func (w *Worker) discard(ctx *runtime.Context, s *settling) {
-	for _, node := range s.ask.Sources[s.round:min(s.source+1, len(s.ask.Sources))] {
+	for _, node := range s.req.Sources[s.round:min(s.source+1, len(s.req.Sources))] {
 		ctx.Send(ctx.Runtime().Peer(model.NodeID(node), w.cfg.Path), &messages.CheckCopy{
-			Volume: s.ask.Volume, Cause: "a copy made from it is not what was sealed",
+			Volume: s.req.Volume, Cause: "a copy made from it is not what was sealed",
 		})
 	}
 	s.round++
 	s.source = s.round
-	volumes, ask, replaced := w.cfg.Volumes, s.ask, s.why != ""
+	volumes, req, replaced := w.cfg.Volumes, s.req, s.why != ""
 	ctx.Offload(func() any {
 		if replaced { // the replacement is already deleted, and the old copy is unchanged
-			return &settled{ask: ask, discarded: true}
+			return &settled{req: req, discarded: true}
 		}
-		if err := volumes.Drop(model.VolumeID(ask.Volume), ask.ReplicaGen); err != nil {
-			return &settled{ask: ask, err: err}
+		if err := volumes.Drop(model.VolumeID(req.Volume), req.ReplicaGen); err != nil {
+			return &settled{req: req, err: err}
 		}
-		return &settled{ask: ask, discarded: true}
+		return &settled{req: req, discarded: true}
 	})
 }
 
 // at returns the offset of the next piece.
 func (s *settling) at() uint64 {
-	if s.making {
+	if s.startsCopy {
 		return volume.DataStart
 	}
 	return s.end
@@ -167,38 +167,38 @@ func (w *Worker) nextPiece(ctx *runtime.Context, s *settling) {
 		return
 	}
 	s.bytes = min(pace.Piece(w.settings.GetNodeBackgroundBytesPerSecond(), w.settings.GetBackgroundBytesPerSecond()),
-		s.ask.SealedEnd-s.at())
-	if s.ask.Job == 0 {
+		s.req.SealedEnd-s.at())
+	if s.req.Job == 0 {
 		w.takeTurn(ctx, s)
 		return
 	}
-	s.awaits, s.asked, s.silent = awaitGrant, ctx.Rand(), 0
-	w.askBandwidth(ctx, s)
+	s.awaits, s.requestID, s.silent = awaitGrant, ctx.Rand(), 0
+	w.requestBandwidth(ctx, s)
 }
 
 func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
-	if s.source < len(s.ask.Sources) {
+	if s.source < len(s.req.Sources) {
 		return false
 	}
 	named := "no other copy is named"
-	if len(s.ask.Sources) > 0 {
-		named = fmt.Sprintf("%s could not be read beyond byte %d", strings.Join(s.ask.Sources, ", "), s.at())
+	if len(s.req.Sources) > 0 {
+		named = fmt.Sprintf("%s could not be read beyond byte %d", strings.Join(s.req.Sources, ", "), s.at())
 	}
 	err := model.Errorf(model.CodeUnavailable, "settle volume",
-		"the copy of volume %d is not whole and %s", s.ask.Volume, named)
-	if s.making {
+		"the copy of volume %d is not whole and %s", s.req.Volume, named)
+	if s.startsCopy {
 		_ = err.With(model.DetailReason, model.ReasonAbsent)
 	}
-	w.endSettle(ctx, s, &settled{ask: s.ask, end: s.end, err: err})
+	w.endSettle(ctx, s, &settled{req: s.req, end: s.end, err: err})
 	return true
 }
 
 // Timeouts for sources and for the master.
 const (
-	piecePatience = 2 * time.Second // plus the transfer time at slowLink
-	slowLink      = 1 << 20         // bytes per second
-	grantPatience = 3 * time.Second // then the master is asked again
-	maxSilent     = 10
+	pieceTimeout = 2 * time.Second // plus the transfer time at slowLink
+	slowLink     = 1 << 20         // bytes per second
+	grantTimeout = 3 * time.Second // then the master is asked again
+	maxSilent    = 10
 )
 
 // fetch asks a source for the piece that was granted.
@@ -206,19 +206,19 @@ func (w *Worker) fetch(ctx *runtime.Context, s *settling) {
 	if w.outOfSources(ctx, s) {
 		return
 	}
-	s.awaits, s.asked = awaitPiece, ctx.Rand()
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(s.ask.Sources[s.source]), w.cfg.Path), &messages.ReadVolume{
-		Header: &messages.Header{Request: s.asked}, Volume: s.ask.Volume, Generation: s.ask.Generation, Offset: s.at(),
-		Bytes: s.bytes,
+	s.awaits, s.requestID = awaitPiece, ctx.Rand()
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(s.req.Sources[s.source]), w.cfg.Path), &messages.ReadVolume{
+		Header: &messages.Header{Request: s.requestID}, Volume: s.req.Volume, Generation: s.req.Generation,
+		Offset: s.at(), Bytes: s.bytes,
 	})
-	patience := piecePatience + time.Duration(s.bytes)*time.Second/slowLink
-	ctx.After(patience, settleDue{s.ask.Volume, s.asked})
+	timeout := pieceTimeout + time.Duration(s.bytes)*time.Second/slowLink
+	ctx.After(timeout, settleDue{s.req.Volume, s.requestID})
 }
 
 // onSettleDue handles a timeout of the master or of a source, or the end of a rate-limit pause.
 func (w *Worker) onSettleDue(ctx *runtime.Context, m settleDue) {
 	s := w.settling[m.volume]
-	if s == nil || s.asked != m.asked {
+	if s == nil || s.requestID != m.requestID {
 		return
 	}
 	switch s.awaits {
@@ -236,10 +236,10 @@ func (w *Worker) onSettleDue(ctx *runtime.Context, m settleDue) {
 // grant.
 func (w *Worker) onPiece(ctx *runtime.Context, m *messages.ReadVolumeReply) {
 	s := w.settling[m.Volume]
-	if s == nil || s.awaits != awaitPiece || m.Header.GetRequest() != s.asked || m.Offset != s.at() {
+	if s == nil || s.awaits != awaitPiece || m.Header.GetRequest() != s.requestID || m.Offset != s.at() {
 		return
 	}
-	if m.Error != nil || len(m.Data) == 0 || s.at()+uint64(len(m.Data)) > s.ask.SealedEnd {
+	if m.Error != nil || len(m.Data) == 0 || s.at()+uint64(len(m.Data)) > s.req.SealedEnd {
 		s.source++
 		w.fetch(ctx, s)
 		return
@@ -249,13 +249,14 @@ func (w *Worker) onPiece(ctx *runtime.Context, m *messages.ReadVolumeReply) {
 
 // fill writes a piece. For the first piece of a new copy, it creates the copy.
 func (w *Worker) fill(ctx *runtime.Context, s *settling, data []byte) {
-	f := filling{volumes: w.cfg.Volumes, ask: s.ask, at: s.at(), data: data, why: s.why, beside: s.beside}
-	making := s.making
-	s.awaits, s.made, s.making, s.beside = awaitDisk, s.made || making, false, nil // the offloaded work owns beside
+	f := filling{volumes: w.cfg.Volumes, req: s.req, at: s.at(), data: data, why: s.why, replacement: s.replacement}
+	making := s.startsCopy
+	// the offloaded work owns beside
+	s.awaits, s.made, s.startsCopy, s.replacement = awaitDisk, s.made || making, false, nil
 	ctx.Offload(func() any {
 		if making {
 			if err := f.begin(); err != nil {
-				return &settled{ask: f.ask, err: err}
+				return &settled{req: f.req, err: err}
 			}
 		}
 		return f.piece()
@@ -272,23 +273,23 @@ func (w *Worker) giveUp(ctx *runtime.Context, beside *volume.Replacement) {
 type givenUp struct{ err error }
 
 func (w *Worker) endSettle(ctx *runtime.Context, s *settling, m *settled) {
-	delete(w.settling, s.ask.Volume)
-	w.giveUp(ctx, s.beside)
-	if o := w.open[s.ask.Volume]; o != nil && !o.writable && m.err == nil {
+	delete(w.settling, s.req.Volume)
+	w.giveUp(ctx, s.replacement)
+	if o := w.open[s.req.Volume]; o != nil && !o.writable && m.err == nil {
 		ctx.Stop(o.pid)
-		delete(w.open, s.ask.Volume)
+		delete(w.open, s.req.Volume)
 	}
 	w.settleReply(ctx, s.to, s.header, m)
 }
 
 func (w *Worker) settleReply(ctx *runtime.Context, to *actor.PID, header *messages.Header, m *settled) {
-	state, here := w.cfg.Volumes.State(model.VolumeID(m.ask.Volume))
+	state, here := w.cfg.Volumes.State(model.VolumeID(m.req.Volume))
 	intact := here && state.Fenced && !state.Broken && !state.Partial && state.Damage == "" &&
-		state.Generation == m.ask.Generation && state.ReplicaGen == m.ask.ReplicaGen &&
+		state.Generation == m.req.Generation && state.ReplicaGen == m.req.ReplicaGen &&
 		m.end == state.Watermark && m.end > 0
 	ctx.Send(to, &messages.SettleVolumeReply{
-		Header: messages.ReplyHeader(header), Volume: m.ask.Volume, Generation: m.ask.Generation,
-		ReplicaGen: m.ask.ReplicaGen,
+		Header: messages.ReplyHeader(header), Volume: m.req.Volume, Generation: m.req.Generation,
+		ReplicaGen: m.req.ReplicaGen,
 		Node:       string(ctx.Runtime().Node()), End: m.end, Digest: m.digest, Error: messages.FromError(m.err),
 		Intact: intact,
 	})

@@ -10,14 +10,14 @@ import (
 
 // settled is the result of one step at the disk.
 type settled struct {
-	ask       *messages.SettleVolume
-	end       uint64
-	digest    []byte // set when the copy is complete
-	absent    bool   // there is no copy that could be completed
-	why       string // why the existing copy is unusable; empty if there is none
-	discarded bool   // the fetched copy was deleted
-	beside    *volume.Replacement
-	err       error
+	req         *messages.SettleVolume
+	end         uint64
+	digest      []byte // set when the copy is complete
+	absent      bool   // there is no copy that could be completed
+	why         string // why the existing copy is unusable; empty if there is none
+	discarded   bool   // the fetched copy was deleted
+	replacement *volume.Replacement
+	err         error
 }
 
 // firstSettle inspects the local copy. It adopts a copy of an older replica generation, trims it to the sealed length,
@@ -28,36 +28,36 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	adopted := false
 	switch {
 	case !here:
-		return &settled{ask: m, absent: true}
+		return &settled{req: m, absent: true}
 	case state.Broken:
-		return &settled{ask: m, absent: true, why: state.Damage}
+		return &settled{req: m, absent: true, why: state.Damage}
 	case state.ReplicaGen > m.ReplicaGen || state.Generation > m.Generation:
-		return &settled{ask: m, err: model.Errorf(model.CodeConflict, "settle volume",
+		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
 			"the copy of volume %d is of generation %d and replica generation %d, not %d and %d; it is left alone",
 			m.Volume, state.Generation, state.ReplicaGen, m.Generation, m.ReplicaGen)}
 	case state.ReplicaGen == m.ReplicaGen && state.Generation < m.Generation:
 		if err := followReopening(volumes, m); err != nil {
-			return &settled{ask: m, err: err}
+			return &settled{req: m, err: err}
 		}
 		adopted = true
 	case state.Generation < m.Generation:
 		return &settled{
-			ask: m, absent: true,
+			req: m, absent: true,
 			why: fmt.Sprintf("it is of generation %d, and the volume was sealed at %d", state.Generation, m.Generation),
 		}
 	case state.ReplicaGen < m.ReplicaGen:
 		if err := volumes.Adopt(id, m.Generation, m.ReplicaGen); err != nil {
-			return &settled{ask: m, err: err}
+			return &settled{req: m, err: err}
 		}
 		adopted = true
 	case !state.Fenced:
 		if _, err := volumes.Fence(id); err != nil {
-			return &settled{ask: m, err: err}
+			return &settled{req: m, err: err}
 		}
 	}
 	end, err := volumes.Trim(id, m.SealedEnd)
 	if err != nil {
-		return &settled{ask: m, err: err}
+		return &settled{req: m, err: err}
 	}
 	// An adopted or suspect copy is read again, even if it is already sealed.
 	return sealIfWhole(volumes, m, end, adopted || m.Replace)
@@ -79,7 +79,7 @@ func followReopening(volumes *volume.Store, m *messages.SettleVolume) error {
 
 // sealIfWhole compares a copy that has its full length with the digest of its row.
 func sealIfWhole(volumes *volume.Store, m *messages.SettleVolume, end uint64, again bool) *settled {
-	s := &settled{ask: m, end: end}
+	s := &settled{req: m, end: end}
 	if end < max(m.SealedEnd, volume.DataStart) {
 		return s
 	}
@@ -89,20 +89,20 @@ func sealIfWhole(volumes *volume.Store, m *messages.SettleVolume, end uint64, ag
 
 // filling is a fetched piece to be written.
 type filling struct {
-	volumes *volume.Store
-	ask     *messages.SettleVolume
-	at      uint64
-	data    []byte
-	why     string // why the existing copy is replaced; empty if there is none
-	beside  *volume.Replacement
+	volumes     *volume.Store
+	req         *messages.SettleVolume
+	at          uint64
+	data        []byte
+	why         string // why the existing copy is replaced; empty if there is none
+	replacement *volume.Replacement
 }
 
 // begin creates a new copy. If one exists already, the new copy is written beside it and replaces it only when
 // complete.
 func (f *filling) begin() error {
-	id, tier := model.VolumeID(f.ask.Volume), model.Tier(f.ask.Tier)
+	id, tier := model.VolumeID(f.req.Volume), model.Tier(f.req.Tier)
 	if f.why == "" {
-		return f.volumes.Receive(tier, id, f.ask.Generation, f.ask.ReplicaGen)
+		return f.volumes.Receive(tier, id, f.req.Generation, f.req.ReplicaGen)
 	}
 	if state, here := f.volumes.State(id); here && !state.Broken && !state.Fenced {
 		if _, err := f.volumes.Fence(id); err != nil {
@@ -110,29 +110,29 @@ func (f *filling) begin() error {
 		}
 	}
 	var err error
-	f.beside, err = f.volumes.Replace(tier, id, f.ask.Generation, f.ask.ReplicaGen)
+	f.replacement, err = f.volumes.Replace(tier, id, f.req.Generation, f.req.ReplicaGen)
 	return err
 }
 
 // piece writes the bytes, and finishes a copy that has its full length.
 func (f *filling) piece() *settled {
 	fill := f.volumes.Fill
-	if f.beside != nil {
-		fill = func(_ model.VolumeID, at uint64, data []byte) error { return f.beside.Fill(at, data) }
+	if f.replacement != nil {
+		fill = func(_ model.VolumeID, at uint64, data []byte) error { return f.replacement.Fill(at, data) }
 	}
-	s := &settled{ask: f.ask, end: f.at, beside: f.beside}
+	s := &settled{req: f.req, end: f.at, replacement: f.replacement}
 	if len(f.data) > 0 {
-		if s.err = fill(model.VolumeID(f.ask.Volume), f.at, f.data); s.err != nil {
+		if s.err = fill(model.VolumeID(f.req.Volume), f.at, f.data); s.err != nil {
 			return s
 		}
 	}
 	s.end += uint64(len(f.data))
-	if f.beside == nil {
-		return sealIfWhole(f.volumes, f.ask, s.end, false)
+	if f.replacement == nil {
+		return sealIfWhole(f.volumes, f.req, s.end, false)
 	}
-	if s.end >= f.ask.SealedEnd {
-		s.beside = nil
-		s.digest, s.err = f.beside.Finish(f.ask.Digest, f.why)
+	if s.end >= f.req.SealedEnd {
+		s.replacement = nil
+		s.digest, s.err = f.replacement.Finish(f.req.Digest, f.why)
 	}
 	return s
 }

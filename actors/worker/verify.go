@@ -11,34 +11,34 @@ import (
 // maxVerifying limits how many copies are verified for the master at once. Further orders are refused as overloaded.
 const maxVerifying = 8
 
-// verifyAsk is a VerifyCopy order and its sender.
-type verifyAsk struct {
+// verifyRequest is a VerifyCopy order and its sender.
+type verifyRequest struct {
 	to *actor.PID
 	m  *messages.VerifyCopy
 }
 
 // verifyCopy reads and verifies a copy. The master orders this before it drops another copy of the volume.
 func (w *Worker) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.VerifyCopy) {
-	ask := &verifyAsk{to, m}
+	req := &verifyRequest{to, m}
 	if err := w.sealedHere(m); err != nil {
-		w.verified(ctx, ask, err)
+		w.verified(ctx, req, err)
 		return
 	}
 	c := w.verifying[m.Volume]
 	switch {
-	case c != nil && c.ask.m.ReplicaGen == m.ReplicaGen && c.ask.m.Generation == m.Generation:
-		c.ask = ask // a retry; the reply follows when the check ends
+	case c != nil && c.req.m.ReplicaGen == m.ReplicaGen && c.req.m.Generation == m.Generation:
+		c.req = req // a retry; the reply follows when the check ends
 		return
 	case c != nil: // an earlier copy of the volume is still being read
-		w.verified(ctx, ask, model.Errorf(model.CodeOverloaded, "verify copy",
+		w.verified(ctx, req, model.Errorf(model.CodeOverloaded, "verify copy",
 			"an earlier copy of volume %d is being read; order it again later", m.Volume))
 		return
 	case len(w.verifying) >= maxVerifying:
-		w.verified(ctx, ask, model.Errorf(model.CodeOverloaded, "verify copy",
+		w.verified(ctx, req, model.Errorf(model.CodeOverloaded, "verify copy",
 			"%d copies are being read; order it again later", maxVerifying))
 		return
 	}
-	c = &check{by: byOrder, volume: m.Volume, ask: ask}
+	c = &check{by: byOrder, volume: m.Volume, req: req}
 	w.verifying[m.Volume] = c
 	volumes := w.cfg.Volumes
 	ctx.Offload(func() any {
@@ -69,7 +69,7 @@ func (w *Worker) sealedHere(m *messages.VerifyCopy) error {
 
 // endVerify replies with the result. It checks the copy's state again, which may have changed during the read.
 func (w *Worker) endVerify(ctx *runtime.Context, m *checkEnded) {
-	ask := m.check.ask
+	req := m.check.req
 	delete(w.verifying, m.check.volume)
 	err := m.err
 	switch {
@@ -77,16 +77,16 @@ func (w *Worker) endVerify(ctx *runtime.Context, m *checkEnded) {
 		err = model.Errorf(model.CodeCorrupt, "verify copy", "%s", m.cause)
 	case m.gone:
 		err = model.Errorf(model.CodeUnavailable, "verify copy",
-			"the copy of volume %d could not be opened", ask.m.Volume)
+			"the copy of volume %d could not be opened", req.m.Volume)
 	case err == nil:
-		err = w.sealedHere(ask.m)
+		err = w.sealedHere(req.m)
 	}
-	w.verified(ctx, ask, err)
+	w.verified(ctx, req, err)
 }
 
-func (w *Worker) verified(ctx *runtime.Context, ask *verifyAsk, err error) {
-	ctx.Send(ask.to, &messages.VerifyCopyReply{
-		Header: messages.ReplyHeader(ask.m.Header), Volume: ask.m.Volume, ReplicaGen: ask.m.ReplicaGen,
+func (w *Worker) verified(ctx *runtime.Context, req *verifyRequest, err error) {
+	ctx.Send(req.to, &messages.VerifyCopyReply{
+		Header: messages.ReplyHeader(req.m.Header), Volume: req.m.Volume, ReplicaGen: req.m.ReplicaGen,
 		Node: string(ctx.Runtime().Node()), Error: messages.FromError(err),
 	})
 }

@@ -35,8 +35,8 @@ type Config struct {
 	// DiskBusy returns the disk's total busy time according to the operating system. It may block. If it is nil or
 	// returns false, the write time of the volumes is used instead.
 	DiskBusy func() (time.Duration, bool)
-	// AppendPatience is how long a primary waits for a follower's acknowledgement.
-	AppendPatience time.Duration
+	// AppendTimeout is how long a primary waits for a follower's acknowledgement.
+	AppendTimeout time.Duration
 	// Notices, if not nil, returns messages about this node for operators. It must not block.
 	Notices func() []*messages.Warning
 	// Epoch is the highest epoch accepted so far. UpdateNode makes a higher one durable.
@@ -67,7 +67,7 @@ type Worker struct {
 	atWork               waiting // pending disk operations
 	reads                waiting // pending reads for other actors
 	readEnded, readTried time.Time
-	looking              bool // a diskDue timer is set
+	diskTimerSet         bool // a diskDue timer is set
 }
 
 type openVolume struct {
@@ -90,7 +90,7 @@ func New(cfg Config) *Worker {
 // opening is an OpenVolume order in progress.
 type opening struct {
 	to  *actor.PID
-	ask *messages.OpenVolume
+	req *messages.OpenVolume
 }
 
 type volumeOpened struct {
@@ -101,7 +101,7 @@ type volumeOpened struct {
 
 type volumeFenced struct {
 	to        *actor.PID
-	ask       *messages.FenceVolume
+	req       *messages.FenceVolume
 	watermark uint64
 	digest    []byte
 	err       error
@@ -224,8 +224,8 @@ func (w *Worker) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.Ope
 		ctx.Send(to, reply)
 		return
 	}
-	if o := w.opening[m.Volume]; o != nil && o.ask.Generation == m.Generation {
-		o.to, o.ask = to, m // a retry; the reply follows when the volume is open
+	if o := w.opening[m.Volume]; o != nil && o.req.Generation == m.Generation {
+		o.to, o.req = to, m // a retry; the reply follows when the volume is open
 		return
 	}
 	volumes, o := w.cfg.Volumes, &opening{to, m}
@@ -263,14 +263,14 @@ func openWriter(volumes *volume.Store, m *messages.OpenVolume) (*volume.Writer, 
 }
 
 func (w *Worker) onOpened(ctx *runtime.Context, m *volumeOpened) {
-	if w.opening[m.ask.Volume] == m.opening {
-		delete(w.opening, m.ask.Volume)
+	if w.opening[m.req.Volume] == m.opening {
+		delete(w.opening, m.req.Volume)
 	}
-	if o := w.open[m.ask.Volume]; m.err == nil && (o == nil || o.generation < m.ask.Generation) {
+	if o := w.open[m.req.Volume]; m.err == nil && (o == nil || o.generation < m.req.Generation) {
 		w.spawnVolume(ctx, m)
 	}
-	w.noteDisk(ctx, m.ask.Volume, m.err)
-	ctx.Send(m.to, w.openReply(ctx, m.ask, m.err))
+	w.noteDisk(ctx, m.req.Volume, m.err)
+	ctx.Send(m.to, w.openReply(ctx, m.req, m.err))
 }
 
 // Volumes must be small relative to their disk, so that rebalancing can even out disks. The minimum size keeps their
@@ -290,16 +290,16 @@ func (w *Worker) maxVolumeBytes() uint64 {
 }
 
 func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
-	if old := w.open[m.ask.Volume]; old != nil {
+	if old := w.open[m.req.Volume]; old != nil {
 		ctx.Stop(old.pid)
 	}
-	self, writer, ask, node := ctx.Self(), m.writer, m.ask, string(ctx.Runtime().Node())
-	name := fmt.Sprintf("volume/%d.%d", ask.Volume, ask.Generation)
+	self, writer, req, node := ctx.Self(), m.writer, m.req, string(ctx.Runtime().Node())
+	name := fmt.Sprintf("volume/%d.%d", req.Volume, req.Generation)
 	v := &openVolume{
-		generation: ask.Generation, writable: true, shared: &shared{busyNs: &w.load.volumesNs, syncs: &w.syncs},
+		generation: req.Generation, writable: true, shared: &shared{busyNs: &w.load.volumesNs, syncs: &w.syncs},
 	}
-	lives, patience, maxBytes := 0, w.cfg.AppendPatience, w.maxVolumeBytes()
-	members := ask.Members
+	lives, timeout, maxBytes := 0, w.cfg.AppendTimeout, w.maxVolumeBytes()
+	members := req.Members
 	if len(members) == 0 {
 		members = []string{node}
 	}
@@ -310,9 +310,9 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	v.pid = ctx.Spawn(name, func() runtime.Actor {
 		lives++
 		vol := &Volume{
-			worker: self, writer: writer, id: ask.Volume, generation: ask.Generation, tier: model.Tier(ask.Tier),
+			worker: self, writer: writer, id: req.Volume, generation: req.Generation, tier: model.Tier(req.Tier),
 			maxBytes: maxBytes,
-			self:     node, primary: members[0], lone: len(members) == 1, patience: patience, next: writer.End(),
+			self:     node, primary: members[0], lone: len(members) == 1, patience: timeout, next: writer.End(),
 			shared: v.shared,
 		}
 		if members[0] == node {
@@ -325,7 +325,7 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 		}
 		return vol
 	})
-	w.open[m.ask.Volume] = v
+	w.open[m.req.Volume] = v
 }
 
 // fenceVolume blocks further appends of this generation, and replies with the copy's watermark and digest.
@@ -338,7 +338,7 @@ func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fe
 	ctx.Offload(func() any { // the digest of a large volume may take long on a healthy disk
 		id := model.VolumeID(m.Volume)
 		watermark, err := volumes.Fence(id)
-		f := &volumeFenced{to: to, ask: m, watermark: watermark, err: err}
+		f := &volumeFenced{to: to, req: m, watermark: watermark, err: err}
 		// A copy that is still being received has no digest yet.
 		if state, _ := volumes.State(id); err == nil && !state.Partial {
 			f.digest, f.err = volumes.Seal(id, watermark)
@@ -348,14 +348,14 @@ func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fe
 }
 
 func (w *Worker) onFenced(ctx *runtime.Context, m *volumeFenced) {
-	if o := w.open[m.ask.Volume]; o != nil && o.generation == m.ask.Generation {
+	if o := w.open[m.req.Volume]; o != nil && o.generation == m.req.Generation {
 		ctx.Stop(o.pid)
-		delete(w.open, m.ask.Volume)
+		delete(w.open, m.req.Volume)
 	}
-	w.noteDisk(ctx, m.ask.Volume, m.err)
-	state, _ := w.cfg.Volumes.State(model.VolumeID(m.ask.Volume))
+	w.noteDisk(ctx, m.req.Volume, m.err)
+	state, _ := w.cfg.Volumes.State(model.VolumeID(m.req.Volume))
 	ctx.Send(m.to, &messages.FenceVolumeReply{
-		Header: messages.ReplyHeader(m.ask.Header), Volume: m.ask.Volume, Generation: m.ask.Generation,
+		Header: messages.ReplyHeader(m.req.Header), Volume: m.req.Volume, Generation: m.req.Generation,
 		Node: string(ctx.Runtime().Node()), ReplicaGen: state.ReplicaGen,
 		Watermark: m.watermark, Digest: m.digest, Error: messages.FromError(m.err),
 	})

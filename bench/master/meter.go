@@ -97,8 +97,8 @@ func (m *meter) actor(path string) (sum time.Duration) {
 	return sum
 }
 
-// everybody returns the processor time of all actors.
-func (m *meter) everybody() (sum time.Duration) {
+// totalTime returns the processor time of all actors.
+func (m *meter) totalTime() (sum time.Duration) {
 	for _, t := range m.all {
 		sum += t.Processor
 	}

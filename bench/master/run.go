@@ -152,7 +152,7 @@ func (c *cluster) join(r *Result, o Options) error {
 	}
 	r.JoinTook = c.world.Elapsed() - from
 	r.JoinMembership = each(c.meter.actor(membershipPath), o.Workers)
-	r.JoinNode = each(c.meter.everybody(), o.Workers)
+	r.JoinNode = each(c.meter.totalTime(), o.Workers)
 	c.meter.begin(nothing)
 	return nil
 }
@@ -173,7 +173,7 @@ func (c *cluster) serve(r *Result, o Options) error {
 	r.Membership = each(c.meter.actor(membershipPath), shares)
 	r.Coordinator = each(c.meter.actor(coordinatorPath), shares)
 	r.Catalog = each(c.meter.actor(catalogPath), shares)
-	r.Node = each(c.meter.everybody(), shares)
+	r.Node = each(c.meter.totalTime(), shares)
 	c.meter.begin(allocations)
 	c.world.Run(o.Interval)
 	r.Allocs = *c.meter.of(membershipPath, heartbeatName)

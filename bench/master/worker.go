@@ -152,9 +152,9 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		phase := time.Duration(w.swarm.world.Rand().Int64N(int64(w.swarm.interval)))
 		w.host().StartTimer(phase, w.beat)
 	case areYouThereName:
-		ask := decode(e, &messages.AreYouThere{})
+		req := decode(e, &messages.AreYouThere{})
 		w.send(memberPath, sender, &messages.IAmHere{
-			Header: messages.ReplyHeader(ask.Header), Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
+			Header: messages.ReplyHeader(req.Header), Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
 		})
 	}
 }
@@ -211,12 +211,12 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 	node := string(w.node.ID())
 	switch e.GetType() {
 	case reportVolumesName:
-		ask := decode(e, &messages.ReportVolumes{})
+		req := decode(e, &messages.ReportVolumes{})
 		r := &messages.ReportVolumesReply{
-			Header: messages.ReplyHeader(ask.Header), Node: node, Incarnation: 1, Capacity: w.capacity(),
+			Header: messages.ReplyHeader(req.Header), Node: node, Incarnation: 1, Capacity: w.capacity(),
 		}
 		for _, id := range slices.Sorted(maps.Keys(w.copies)) {
-			if len(ask.Volumes) == 0 || slices.Contains(ask.Volumes, id) {
+			if len(req.Volumes) == 0 || slices.Contains(req.Volumes, id) {
 				r.Volumes = append(r.Volumes, w.copies[id])
 			}
 		}

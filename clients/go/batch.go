@@ -34,13 +34,13 @@ func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tie
 	k := batchCall(&WriterOptions{Prefix: "/", Tier: tier})
 	k.header.Set("Idempotency-Key", rand.Text())
 	k.header.Set("X-Checksum-Crc32c", encodeChecksum(UpdateChecksum(0, b.body)))
-	err = c.repeat(ctx, k.op, true, func(patience time.Duration) (bool, error) {
-		answer, err := c.postOnce(ctx, patience, k, b.body)
+	err = c.repeat(ctx, k.op, true, func(timeout time.Duration) (bool, error) {
+		answer, err := c.postOnce(ctx, timeout, k, b.body)
 		if err != nil {
 			return false, err
 		}
 		var last *model.Error
-		if _, refused, last = c.judge(k, b, answer.Items); last != nil {
+		if _, refused, last = c.classifyOutcome(k, b, answer.Items); last != nil {
 			return false, &failure{err: last, again: true, server: k.server}
 		}
 		return false, nil

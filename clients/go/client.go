@@ -52,20 +52,20 @@ const DefaultTimeout = time.Minute
 
 // Client is safe for concurrent use.
 type Client struct {
-	servers *servers
-	life    context.Context // ends with Close
-	end     context.CancelFunc
-	learns  bool
-	tenant  string
-	token   string
-	timeout time.Duration
-	backOff time.Duration
-	onRetry func(error, time.Duration)
-	agent   string
-	words   *strings.Replacer
-	http    *http.Client
-	met     atomic.Bool  // a server has accepted a connection, so the address is right
-	needed  atomic.Int64 // the patience that the last successful call needed; the next one begins with it
+	servers   *servers
+	life      context.Context // ends with Close
+	end       context.CancelFunc
+	learns    bool
+	tenant    string
+	token     string
+	timeout   time.Duration
+	backOff   time.Duration
+	onRetry   func(error, time.Duration)
+	agent     string
+	words     *strings.Replacer
+	http      *http.Client
+	connected atomic.Bool  // a server has accepted a connection, so the address is right
+	needed    atomic.Int64 // the patience that the last successful call needed; the next one begins with it
 }
 
 // New checks the options and makes a client; it does not connect. The error is
@@ -209,7 +209,7 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
 		connected.Store(true)
-		c.met.Store(true)
+		c.connected.Store(true)
 	}})
 	req, err := http.NewRequestWithContext(ctx, k.method, u.String(), body)
 	if err != nil {

@@ -41,7 +41,7 @@ func (c *Client) RemoveWorker(ctx context.Context, id string, force bool) error 
 	if force {
 		o.query = url.Values{"force": {"true"}}
 	}
-	_, err := ask[struct{}](ctx, c, o)
+	_, err := doJSON[struct{}](ctx, c, o)
 	return err
 }
 
@@ -52,7 +52,7 @@ func (c *Client) Master(ctx context.Context) (api.Master, error) {
 
 // Promote asks for a worker to become master. It takes the lead a moment later.
 func (c *Client) Promote(ctx context.Context, worker string) (api.Promotion, error) {
-	return ask[api.Promotion](ctx, c, order{
+	return doJSON[api.Promotion](ctx, c, order{
 		op: "promote " + worker, method: http.MethodPost, path: "/cluster/master/promote",
 		body: api.PromoteRequest{WorkerID: worker},
 	})
@@ -60,14 +60,14 @@ func (c *Client) Promote(ctx context.Context, worker string) (api.Promotion, err
 
 // Init founds a cluster of the nodes that wait for one, unless there is one. It may be called again after any error.
 func (c *Client) Init(ctx context.Context) (api.Founding, error) {
-	return ask[api.Founding](ctx, c, order{
+	return doJSON[api.Founding](ctx, c, order{
 		op: "init", method: http.MethodPost, path: "/cluster/init", repeatable: true,
 	})
 }
 
 // ReleaseBrake lets mass repair go on although many workers are missing.
 func (c *Client) ReleaseBrake(ctx context.Context) error {
-	_, err := ask[struct{}](ctx, c, order{
+	_, err := doJSON[struct{}](ctx, c, order{
 		op: "release the storm brake", method: http.MethodPost, path: "/cluster/storm-brake/release",
 	})
 	return err
@@ -104,7 +104,7 @@ func (c *Client) Config(ctx context.Context) (api.Config, error) {
 // SetConfig changes the configuration and returns it. It is refused with precondition_failed
 // if the configuration is not at that version any more.
 func (c *Client) SetConfig(ctx context.Context, version uint64, change api.ConfigChange) (api.Config, error) {
-	return ask[api.Config](ctx, c, order{
+	return doJSON[api.Config](ctx, c, order{
 		op: "config", method: http.MethodPut, path: "/cluster/config", body: change,
 		header: http.Header{"If-Match": {strconv.FormatUint(version, 10)}},
 	})
@@ -117,5 +117,7 @@ func (c *Client) License(ctx context.Context) (api.License, error) {
 
 // InstallLicense installs a signed licence and returns what is in force then.
 func (c *Client) InstallLicense(ctx context.Context, text []byte) (api.License, error) {
-	return ask[api.License](ctx, c, order{op: "license install", method: http.MethodPut, path: "/license", text: text})
+	return doJSON[api.License](ctx, c, order{
+		op: "license install", method: http.MethodPut, path: "/license", text: text,
+	})
 }

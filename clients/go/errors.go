@@ -139,7 +139,7 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) *failur
 	default:
 		f.err = c.errorf(model.CodeOutcomeUnknown, op, "the connection to %s broke: %w", server, rootCause(err))
 	}
-	f.again = f.again && (c.met.Load() || !f.unreachable)
+	f.again = f.again && (c.connected.Load() || !f.unreachable)
 	return f
 }
 

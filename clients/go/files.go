@@ -110,8 +110,8 @@ func (c *Client) delete(ctx context.Context, k *call) error {
 	whole, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	perhapsDone := false
-	return c.repeat(whole, k.op, true, func(patience time.Duration) (bool, error) {
-		ctx, end := context.WithTimeoutCause(whole, patience, errStalled)
+	return c.repeat(whole, k.op, true, func(timeout time.Duration) (bool, error) {
+		ctx, end := context.WithTimeoutCause(whole, timeout, errStalled)
 		defer end()
 		resp, err := c.send(ctx, k)
 		if err == nil {
@@ -139,12 +139,12 @@ func (c *Client) Move(ctx context.Context, from, to string, overwrite bool) erro
 
 // Copy is described at Move.
 func (c *Client) Copy(ctx context.Context, from, to string, size int64, overwrite bool) error {
-	patience := c.timeout + time.Duration(size/copyBytesPerSecond)*time.Second
-	return c.transferOnServer(ctx, patience, "cp", "/copy", from, to, overwrite)
+	timeout := c.timeout + time.Duration(size/copyBytesPerSecond)*time.Second
+	return c.transferOnServer(ctx, timeout, "cp", "/copy", from, to, overwrite)
 }
 
 func (c *Client) transferOnServer(
-	ctx context.Context, patience time.Duration, verb, route, from, to string, overwrite bool,
+	ctx context.Context, timeout time.Duration, verb, route, from, to string, overwrite bool,
 ) error {
 	if err := model.CheckStoredPath(from); err != nil {
 		return err
@@ -156,7 +156,7 @@ func (c *Client) transferOnServer(
 	if err := k.carryJSON(api.Relocation{From: from, To: to, Overwrite: overwrite}); err != nil {
 		return err
 	}
-	return c.within(ctx, patience, k, false, nil)
+	return c.within(ctx, timeout, k, false, nil)
 }
 
 // simple performs a call whose answer is small, within Timeout as a whole.
@@ -169,11 +169,11 @@ func (c *Client) within(
 ) error {
 	whole, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return c.repeat(whole, k.op, repeatable, func(patience time.Duration) (bool, error) {
+	return c.repeat(whole, k.op, repeatable, func(timeout time.Duration) (bool, error) {
 		ctx := whole
 		if repeatable {
 			var end context.CancelFunc
-			ctx, end = context.WithTimeoutCause(whole, patience, errStalled)
+			ctx, end = context.WithTimeoutCause(whole, timeout, errStalled)
 			defer end()
 		}
 		resp, err := c.send(ctx, k)

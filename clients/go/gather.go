@@ -46,9 +46,9 @@ func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, e
 				n++
 			}
 			g := &gathering{c: c, paths: paths[:n], yield: yield}
-			broken = c.repeat(ctx, "read files", true, func(patience time.Duration) (bool, error) {
+			broken = c.repeat(ctx, "read files", true, func(timeout time.Duration) (bool, error) {
 				before := len(g.paths)
-				err := g.once(ctx, patience)
+				err := g.once(ctx, timeout)
 				return len(g.paths) < before, err
 			})
 			if g.over {
@@ -68,8 +68,8 @@ type gathering struct {
 }
 
 // once asks for the files that are left.
-func (g *gathering) once(ctx context.Context, patience time.Duration) error {
-	ctx, w := newWatch(ctx, patience)
+func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
+	ctx, w := newWatch(ctx, timeout)
 	defer w.stop()
 	k := &call{op: "read files", method: http.MethodPost, path: "/batch/read"}
 	if err := k.carryJSON(api.BatchRead{Paths: g.paths}); err != nil {

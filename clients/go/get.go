@@ -66,9 +66,9 @@ func (c *Client) GetVersion(
 		c: c, op: op, path: path, version: version, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress,
 	}
 	progress(from.Bytes)
-	err := c.repeat(ctx, op, true, func(patience time.Duration) (bool, error) {
+	err := c.repeat(ctx, op, true, func(timeout time.Duration) (bool, error) {
 		before := d.at.Bytes
-		err := d.attempt(ctx, patience)
+		err := d.attempt(ctx, timeout)
 		return d.at.Bytes > before, err
 	})
 	if err != nil {
@@ -92,9 +92,9 @@ type download struct {
 }
 
 // attempt requests the missing bytes. It starts over if the file has been replaced.
-func (d *download) attempt(ctx context.Context, patience time.Duration) error {
+func (d *download) attempt(ctx context.Context, timeout time.Duration) error {
 	for {
-		err := d.once(ctx, patience)
+		err := d.once(ctx, timeout)
 		if !errors.Is(err, errChanged) {
 			return err
 		}
@@ -113,8 +113,8 @@ func (d *download) attempt(ctx context.Context, patience time.Duration) error {
 
 var errChanged = errors.New("the file is another version now")
 
-func (d *download) once(ctx context.Context, patience time.Duration) error {
-	ctx, w := newWatch(ctx, patience)
+func (d *download) once(ctx context.Context, timeout time.Duration) error {
+	ctx, w := newWatch(ctx, timeout)
 	defer w.stop()
 	k := &call{
 		op: d.op, method: http.MethodGet, path: "/files" + d.path, query: versionQuery(d.version),

@@ -32,7 +32,7 @@ func (s *Started) UnmarshalJSON(answer []byte) error {
 // Rebalance starts to even out the workers, or with dryRun returns what would move. limit is
 // in bytes a second, below the cluster's own; 0: only the cluster's.
 func (c *Client) Rebalance(ctx context.Context, dryRun bool, limit int64) (Started, error) {
-	return ask[Started](ctx, c, order{
+	return doJSON[Started](ctx, c, order{
 		op: "rebalance", method: http.MethodPost, path: "/cluster/rebalance",
 		body: api.RebalanceRequest{DryRun: dryRun, Limit: limit},
 	})
@@ -41,7 +41,7 @@ func (c *Client) Rebalance(ctx context.Context, dryRun bool, limit int64) (Start
 // Scrub starts to check every copy against its digest. limit is in bytes a second of each
 // worker, below the cluster's own; 0: only the cluster's.
 func (c *Client) Scrub(ctx context.Context, limit int64) (Started, error) {
-	return ask[Started](ctx, c, order{
+	return doJSON[Started](ctx, c, order{
 		op: "scrub", method: http.MethodPost, path: "/cluster/scrub", body: api.JobRequest{Limit: limit},
 	})
 }
@@ -52,13 +52,13 @@ func (c *Client) Drain(ctx context.Context, worker string, dryRun bool) (Started
 	if dryRun {
 		o.query = url.Values{"dry_run": {"true"}}
 	}
-	return ask[Started](ctx, c, o)
+	return doJSON[Started](ctx, c, o)
 }
 
 // CancelDrain lets a worker take new content again. It returns the job that has ended, nil if
 // none is remembered.
 func (c *Client) CancelDrain(ctx context.Context, worker string) (*api.Job, error) {
-	return ask[*api.Job](ctx, c, order{
+	return doJSON[*api.Job](ctx, c, order{
 		op: "drain " + worker, method: http.MethodDelete, path: below("/cluster/workers", worker, "drain"),
 	})
 }
@@ -75,7 +75,7 @@ func (c *Client) Job(ctx context.Context, id string) (api.Job, error) {
 
 // ChangeJob tells a job to pause, resume or cancel, and returns it.
 func (c *Client) ChangeJob(ctx context.Context, id, verb string) (api.Job, error) {
-	return ask[api.Job](ctx, c, order{
+	return doJSON[api.Job](ctx, c, order{
 		op: verb + " job " + id, method: http.MethodPost, path: below("/cluster/jobs", id, verb),
 	})
 }

@@ -21,14 +21,14 @@ func (c *Client) Link(ctx context.Context, name string) (api.Link, error) {
 
 // AddLink creates a link in this cluster and in the other one. The first copy runs in the background.
 func (c *Client) AddLink(ctx context.Context, link api.LinkRequest) (api.Link, error) {
-	return ask[api.Link](ctx, c, order{
+	return doJSON[api.Link](ctx, c, order{
 		op: "add link " + link.Name, method: http.MethodPost, path: linksPath, body: link,
 	})
 }
 
 // PlanLink checks that the other cluster answers, and returns how much of this one AddLink would copy.
 func (c *Client) PlanLink(ctx context.Context, link api.LinkRequest) (api.LinkAmount, error) {
-	return ask[api.LinkAmount](ctx, c, order{
+	return doJSON[api.LinkAmount](ctx, c, order{
 		op: "plan link " + link.Name, method: http.MethodPost, path: linksPath,
 		query: given("dry_run", "true"), body: link,
 	})
@@ -36,7 +36,7 @@ func (c *Client) PlanLink(ctx context.Context, link api.LinkRequest) (api.LinkAm
 
 // SetLink changes the endpoints, the token name or the bandwidth limit of a link.
 func (c *Client) SetLink(ctx context.Context, name string, change api.LinkChange) (api.Link, error) {
-	return ask[api.Link](ctx, c, order{
+	return doJSON[api.Link](ctx, c, order{
 		op: "set link " + name, method: http.MethodPut, path: below(linksPath, name), body: change,
 	})
 }
@@ -44,14 +44,14 @@ func (c *Client) SetLink(ctx context.Context, name string, change api.LinkChange
 // ChangeLink tells a link to pause, resume, compare, switch or promote, and returns it. A comparison or a switch that
 // takes more than a few seconds continues while Comparing or Switching is set.
 func (c *Client) ChangeLink(ctx context.Context, name, verb string) (api.Link, error) {
-	return ask[api.Link](ctx, c, order{
+	return doJSON[api.Link](ctx, c, order{
 		op: verb + " link " + name, method: http.MethodPost, path: below(linksPath, name, verb),
 	})
 }
 
 // RemoveLink ends a link. All files stay.
 func (c *Client) RemoveLink(ctx context.Context, name string) (api.LinkRemoval, error) {
-	return ask[api.LinkRemoval](ctx, c, order{
+	return doJSON[api.LinkRemoval](ctx, c, order{
 		op: "remove link " + name, method: http.MethodDelete, path: below(linksPath, name),
 	})
 }

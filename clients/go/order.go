@@ -22,9 +22,9 @@ type order struct {
 	repeatable       bool   // doing it twice is the same as doing it once
 }
 
-// ask sends an order and reads its answer; T's zero value is returned where there is none. Only reads and repeatable
+// doJSON sends an order and reads its answer; T's zero value is returned where there is none. Only reads and repeatable
 // orders are repeated: anything else could be done twice.
-func ask[T any](ctx context.Context, c *Client, o order) (answer T, err error) {
+func doJSON[T any](ctx context.Context, c *Client, o order) (answer T, err error) {
 	k := &call{op: o.op, method: o.method, path: o.path, query: o.query, header: o.header}
 	if o.text != nil {
 		k.carry("text/plain; charset=utf-8", o.text)
@@ -65,7 +65,7 @@ func (k *call) carryJSON(document any) error {
 
 // get asks for a document.
 func get[T any](ctx context.Context, c *Client, op, path string, query url.Values) (T, error) {
-	return ask[T](ctx, c, order{op: op, method: http.MethodGet, path: path, query: query})
+	return doJSON[T](ctx, c, order{op: op, method: http.MethodGet, path: path, query: query})
 }
 
 type rawKey struct{}

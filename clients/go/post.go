@@ -18,12 +18,12 @@ import (
 // the same content.
 func (c *Client) post(ctx context.Context, o *WriterOptions, b *batch) (failed []FileError, broken error) {
 	k := batchCall(o)
-	broken = c.repeat(ctx, k.op, true, func(patience time.Duration) (bool, error) {
-		answer, err := c.postOnce(ctx, patience, k, b.body)
+	broken = c.repeat(ctx, k.op, true, func(timeout time.Duration) (bool, error) {
+		answer, err := c.postOnce(ctx, timeout, k, b.body)
 		if err != nil {
 			return false, err
 		}
-		rest, refused, last := c.judge(k, b, answer.Items)
+		rest, refused, last := c.classifyOutcome(k, b, answer.Items)
 		failed = append(failed, refused...)
 		progress := len(rest) < len(b.files)
 		if b = b.only(rest); len(rest) == 0 {
@@ -54,9 +54,9 @@ func batchCall(o *WriterOptions) *call {
 }
 
 func (c *Client) postOnce(
-	ctx context.Context, patience time.Duration, k *call, body []byte,
+	ctx context.Context, timeout time.Duration, k *call, body []byte,
 ) (answer api.BatchAnswer, err error) {
-	ctx, w := newWatch(ctx, patience)
+	ctx, w := newWatch(ctx, timeout)
 	defer w.stop()
 	k.length = int64(len(body))
 	k.body = func() (io.Reader, error) { return &watched{Reader: bytes.NewReader(body), watch: w}, nil }
@@ -84,9 +84,11 @@ func (r *watched) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// judge reads the outcome of a batch: the indexes of the files to send again with the last
+// classifyOutcome reads the outcome of a batch: the indexes of the files to send again with the last
 // reason, and the files that are refused for good.
-func (c *Client) judge(k *call, b *batch, items []api.BatchItem) (rest []int, refused []FileError, last *model.Error) {
+func (c *Client) classifyOutcome(
+	k *call, b *batch, items []api.BatchItem,
+) (rest []int, refused []FileError, last *model.Error) {
 	outcomes := make([]*api.BatchItem, len(b.files))
 	for i := range items {
 		if at := items[i].Index; at >= 0 && at < len(outcomes) {

@@ -91,9 +91,9 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, progress 
 		src = BytesSource(content)
 	}
 	var receipt api.Receipt
-	err := c.repeat(ctx, k.op, true, func(patience time.Duration) (bool, error) {
+	err := c.repeat(ctx, k.op, true, func(timeout time.Duration) (bool, error) {
 		var err error
-		receipt, err = c.putOnce(ctx, patience, *k, src, progress)
+		receipt, err = c.putOnce(ctx, timeout, *k, src, progress)
 		return false, finalIfSpent(err, src)
 	})
 	return receipt, err
@@ -152,9 +152,9 @@ func readSmall(src Source) ([]byte, error) {
 var errShrunk = errors.New("the file became shorter while it was read")
 
 func (c *Client) putOnce(
-	ctx context.Context, patience time.Duration, k call, src Source, progress func(int64),
+	ctx context.Context, timeout time.Duration, k call, src Source, progress func(int64),
 ) (receipt api.Receipt, err error) {
-	ctx, w := newWatch(ctx, patience)
+	ctx, w := newWatch(ctx, timeout)
 	defer w.stop()
 	sent := &sending{size: src.Size, watch: w, progress: progress}
 	if src.Size == 0 {

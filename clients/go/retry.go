@@ -19,7 +19,7 @@ var errStalled = errors.New("no byte moved in time")
 
 // An attempt is one try of a call, which may stand still for patience. progress is true if it did work that the next
 // one need not repeat.
-type attempt func(patience time.Duration) (progress bool, err error)
+type attempt func(timeout time.Duration) (progress bool, err error)
 
 // repeat tries each server in turn, with a pause between rounds. It stops on success, on a permanent error, or after
 // Options.Timeout without progress. An attempt that may have taken effect is retried only if repeatable is set.
@@ -27,10 +27,10 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 	var failingSince time.Time
 	var last *failure // of an attempt that was answered
 	pause, elsewhere := c.backOff, 0
-	needed, stalls := max(firstPatience, time.Duration(c.needed.Load())), 0
+	needed, stalls := max(firstStallTimeout, time.Duration(c.needed.Load())), 0
 	for number := 1; ; number++ {
 		began := time.Now()
-		progress, err := try(min(c.timeout, max(needed, c.patience(number))))
+		progress, err := try(min(c.timeout, max(needed, c.stallTimeout(number))))
 		if err == nil {
 			c.needed.Store(int64(min(needed, 2*time.Since(began))))
 			return nil

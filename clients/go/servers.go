@@ -21,9 +21,9 @@ const (
 	// learnAfter is how long a client is in use before it asks for the other nodes: most
 	// commands have ended by then.
 	learnAfter = time.Second
-	// firstPatience bounds the first attempt at a server that does not answer while there
+	// firstStallTimeout bounds the first attempt at a server that does not answer while there
 	// are others. It doubles after each stalled attempt, and at least each time all were tried.
-	firstPatience = 5 * time.Second
+	firstStallTimeout = 5 * time.Second
 )
 
 // servers are the nodes that a client may speak to: those that the user named, and then
@@ -87,12 +87,12 @@ func (s *servers) forget(u *url.URL) bool {
 
 // add adds the addresses that a server reported. Since they get the token, they must use that server's scheme, and may
 // be loopback only if it is.
-func (s *servers) add(teller *url.URL, told []string) {
+func (s *servers) add(source *url.URL, addresses []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, text := range told {
+	for _, text := range addresses {
 		u, err := parseServer(text)
-		if err != nil || u.Scheme != teller.Scheme || isLoopback(u) && !isLoopback(teller) {
+		if err != nil || u.Scheme != source.Scheme || isLoopback(u) && !isLoopback(source) {
 			continue
 		}
 		if !slices.ContainsFunc(s.all, func(known *url.URL) bool { return known.Host == u.Host }) {
@@ -127,7 +127,7 @@ func (c *Client) learn() {
 		return
 	}
 	time.AfterFunc(learnAfter, func() {
-		ctx, cancel := context.WithTimeout(c.life, firstPatience)
+		ctx, cancel := context.WithTimeout(c.life, firstStallTimeout)
 		defer cancel()
 		k := &call{op: "workers", method: http.MethodGet, path: "/cluster/workers"}
 		resp, err := c.send(ctx, k)
@@ -139,23 +139,23 @@ func (c *Client) learn() {
 		if json.NewDecoder(resp.Body).Decode(&list) != nil {
 			return
 		}
-		var told []string
+		var addresses []string
 		for _, w := range list.Workers {
 			if w.HTTPAddress != nil && w.State == "healthy" {
-				told = append(told, *w.HTTPAddress)
+				addresses = append(addresses, *w.HTTPAddress)
 			}
 		}
-		c.servers.add(k.server, told)
+		c.servers.add(k.server, addresses)
 	})
 }
 
-// patience is the least time that attempt number may stand still before another server is tried.
-func (c *Client) patience(number int) time.Duration {
+// stallTimeout is the least time that attempt number may stand still before another server is tried.
+func (c *Client) stallTimeout(number int) time.Duration {
 	n := c.servers.count()
 	if n == 1 {
 		return c.timeout
 	}
-	return min(c.timeout, firstPatience<<min(20, (number-1)/n))
+	return min(c.timeout, firstStallTimeout<<min(20, (number-1)/n))
 }
 
 // unreached returns the error to report when all servers have failed.

@@ -74,13 +74,13 @@ func TestServers_ThatNobodyAnswersIsSaidAtOnceAndOfAll(t *testing.T) {
 }
 
 func TestServers_TheTokenGoesOnlyWhereTheClusterIs(t *testing.T) {
-	told := []string{
+	addresses := []string{
 		"http://10.0.0.2:1", "https://10.0.0.2:1", "https://10.0.0.1:1", "https://127.0.0.1:9", "https://[::1]:9",
 		"https://localhost:9", "ftp://x", "", "https://10.0.0.3:1/path",
 	}
 	s, err := parseServers("https://10.0.0.1:1")
 	require.NoError(t, err)
-	s.add(s.all[0], told)
+	s.add(s.all[0], addresses)
 	assert.Equal(t, "https://10.0.0.1:1, https://10.0.0.2:1", s.names())
 	assert.False(t, s.forget(s.all[0]), "named by the user")
 	assert.True(t, s.forget(s.all[1]))

@@ -17,14 +17,14 @@ func (c *Client) Tiers(ctx context.Context) (api.TierList, error) {
 // SetTier changes fields of a tier and returns it.
 func (c *Client) SetTier(ctx context.Context, tier int, change api.TierChange) (api.TierInfo, error) {
 	id := strconv.Itoa(tier)
-	return ask[api.TierInfo](ctx, c, order{
+	return doJSON[api.TierInfo](ctx, c, order{
 		op: "tier " + id, method: http.MethodPut, path: below("/tiers", id, "config"), body: change,
 	})
 }
 
 // Retier moves a file, or a bounded number of the files below a prefix, to a tier. The answer says where to continue.
 func (c *Client) Retier(ctx context.Context, request api.RetierRequest) (api.Retiered, error) {
-	return ask[api.Retiered](ctx, c, order{
+	return doJSON[api.Retiered](ctx, c, order{
 		op: fmt.Sprintf("move to tier %d", request.Tier), method: http.MethodPost, path: "/retier", body: request,
 	})
 }
@@ -37,7 +37,7 @@ func (c *Client) Quotas(ctx context.Context, tenant, cursor string) (api.QuotaLi
 
 // SetQuota sets a tenant's limit in bytes, or removes it if limitBytes is nil. It returns the tenant's limit and usage.
 func (c *Client) SetQuota(ctx context.Context, tenant string, limitBytes *int64) (api.Quota, error) {
-	return ask[api.Quota](ctx, c, order{
+	return doJSON[api.Quota](ctx, c, order{
 		op: "quota " + tenant, method: http.MethodPost, path: "/quotas",
 		body: api.QuotaChange{Tenant: tenant, LimitBytes: limitBytes},
 	})
@@ -45,7 +45,7 @@ func (c *Client) SetQuota(ctx context.Context, tenant string, limitBytes *int64)
 
 // VerifyQuotas adds up every file, and returns the tenants whose usage is counted wrongly.
 func (c *Client) VerifyQuotas(ctx context.Context) (api.QuotaVerification, error) {
-	return ask[api.QuotaVerification](ctx, c, order{
+	return doJSON[api.QuotaVerification](ctx, c, order{
 		op: "quota verify", method: http.MethodPost, path: "/quotas/verify",
 	})
 }

@@ -21,7 +21,7 @@ func (c *Client) Versioning(ctx context.Context) (api.VersioningRules, error) {
 
 // SetVersioning changes the rule of a directory, and returns all rules.
 func (c *Client) SetVersioning(ctx context.Context, change api.VersioningChange) (api.VersioningRules, error) {
-	return ask[api.VersioningRules](ctx, c, order{
+	return doJSON[api.VersioningRules](ctx, c, order{
 		op: "versioning " + change.Prefix, method: http.MethodPut, path: "/versioning", body: change,
 	})
 }
@@ -54,7 +54,7 @@ func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) it
 
 // Rollback makes old versions current again: all at one moment, or none. api.Rollback has the limits.
 func (c *Client) Rollback(ctx context.Context, steps []api.VersionRef) error {
-	_, err := ask[struct{}](ctx, c, order{
+	_, err := doJSON[struct{}](ctx, c, order{
 		op: "roll back", method: http.MethodPost, path: "/rollback", body: api.Rollback{Steps: steps},
 	})
 	return err

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// maxToldChanges limits the names that Changes.String lists for each kind of change.
-const maxToldChanges = 20
+// maxListedChanges limits the names that Changes.String lists for each kind of change.
+const maxListedChanges = 20
 
 // Changes lists the differences between two token tables by name. It holds no hashes.
 type Changes struct{ Added, Revoked, Changed []string }
@@ -52,8 +52,8 @@ func (c Changes) String() string {
 		names []string
 	}{{"added", c.Added}, {"revoked", c.Revoked}, {"changed", c.Changed}} {
 		names, more := sort.names, ""
-		if len(names) > maxToldChanges {
-			names, more = names[:maxToldChanges], fmt.Sprintf(" and %d more", len(names)-maxToldChanges)
+		if len(names) > maxListedChanges {
+			names, more = names[:maxListedChanges], fmt.Sprintf(" and %d more", len(names)-maxListedChanges)
 		}
 		if len(names) > 0 {
 			parts = append(parts, sort.what+" "+strings.Join(names, ", ")+more)

@@ -57,9 +57,9 @@ func CheckName(name string) error {
 	if name == "" || len(name) > maxNameBytes {
 		return fmt.Errorf("name: must have 1 to %d characters", maxNameBytes)
 	}
-	if name == reservedNode || name == model.Anybody.Name {
+	if name == reservedNode || name == model.Anonymous.Name {
 		return fmt.Errorf("name: %q is what the audit log calls %s; choose another", name,
-			map[string]string{reservedNode: "a node itself", model.Anybody.Name: "a caller without a token"}[name])
+			map[string]string{reservedNode: "a node itself", model.Anonymous.Name: "a caller without a token"}[name])
 	}
 	for _, r := range name {
 		if r <= ' ' || r > '~' || r == '"' || r == '\\' {
@@ -69,9 +69,9 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Remark returns a warning for the creator of a token, or "". The admin role adds nothing to a tenant's token, because
+// Warning returns a warning for the creator of a token, or "". The admin role adds nothing to a tenant's token, because
 // all admin routes concern the whole cluster (httpapi/routes.go).
-func (e *Entry) Remark() string {
+func (e *Entry) Warning() string {
 	if e.Role == model.RoleAdmin && !e.Cluster {
 		return "an admin bound to a tenant has only read-write rights; only an admin bound to the cluster can manage it"
 	}

@@ -135,7 +135,7 @@ func TestNewTable_ListsAllThatIsWrongAndMakesNone(t *testing.T) {
 func TestEntry_RemarksThatAnAdminOfATenantManagesNothing(t *testing.T) {
 	for _, role := range model.Roles {
 		bound, free := access.Entry{Role: role, Tenant: "acme"}, access.Entry{Role: role, Cluster: true}
-		assert.Equal(t, role == model.RoleAdmin, bound.Remark() != "", role)
-		assert.Empty(t, free.Remark(), role)
+		assert.Equal(t, role == model.RoleAdmin, bound.Warning() != "", role)
+		assert.Empty(t, free.Warning(), role)
 	}
 }

@@ -23,7 +23,7 @@ type Page struct {
 // checks every volume once and, if any is affected, scans about rows catalog rows. The cluster's own files are left
 // out, because no user could store them again.
 func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
-	volumes := concerned(c)
+	volumes := affectedVolumes(c)
 	if len(volumes) == 0 {
 		return p
 	}
@@ -82,21 +82,21 @@ func Merge(files []*messages.AffectedFile, f *messages.AffectedFile) []*messages
 	return files
 }
 
-// concern is a volume with unreadable content.
-type concern struct {
+// affectedVolume is a volume with unreadable content.
+type affectedVolume struct {
 	row  *messages.VolumeRow
 	rest messages.ContentState // state outside the lost ranges
 }
 
-// concerned returns the volumes with unreadable content.
-func concerned(c *catalog.Catalog) map[uint64]concern {
-	volumes := make(map[uint64]concern)
+// affectedVolumes returns the volumes with unreadable content.
+func affectedVolumes(c *catalog.Catalog) map[uint64]affectedVolume {
+	volumes := make(map[uint64]affectedVolume)
 	for _, row := range c.Volumes() {
-		stands := replication.StandingOf(row, func(node string) messages.WorkerState {
+		stands := replication.AvailabilityOf(row, func(node string) messages.WorkerState {
 			w, _ := c.Worker(node)
 			return w.GetState()
 		})
-		if v := (concern{row: row, rest: restState(row, stands)}); stands.Lost ||
+		if v := (affectedVolume{row: row, rest: restState(row, stands)}); stands.Lost ||
 			v.rest != messages.ContentState_CONTENT_STATE_UNSPECIFIED {
 			volumes[row.Id] = v
 		}
@@ -105,7 +105,7 @@ func concerned(c *catalog.Catalog) map[uint64]concern {
 }
 
 // restState returns the state of a volume's content outside its lost ranges.
-func restState(row *messages.VolumeRow, stands replication.Standing) messages.ContentState {
+func restState(row *messages.VolumeRow, stands replication.Availability) messages.ContentState {
 	switch {
 	case compaction.Damaged(row):
 		return messages.ContentState_CONTENT_DAMAGED
@@ -118,7 +118,7 @@ func restState(row *messages.VolumeRow, stands replication.Standing) messages.Co
 }
 
 // pieceState returns the state of one extent of an affected volume.
-func pieceState(v concern, e *messages.Extent) messages.ContentState {
+func pieceState(v affectedVolume, e *messages.Extent) messages.ContentState {
 	if catalog.ExtentState(v.row, e) == catalog.ExtentLost {
 		return messages.ContentState_CONTENT_LOST
 	}

@@ -149,13 +149,13 @@ func TestMatters_LeavesOutWhatTheArchiveItselfLogs(t *testing.T) {
 		put("default"), remove("default"), {Kind: &messages.Command_MoveFile{}}, {Kind: &messages.Command_SealVolume{}},
 		{Kind: &messages.Command_MoveExtents{}},
 	} {
-		assert.True(t, Matters(cmd), "%v", cmd)
+		assert.True(t, UserVisible(cmd), "%v", cmd)
 	}
 	for _, cmd := range []*messages.Command{
 		nil, {}, put(model.SystemTenant), remove(model.SystemTenant), {Kind: &messages.Command_CheckStateHash{}},
 		{Kind: &messages.Command_UpdateJob{}},
 	} {
-		assert.False(t, Matters(cmd), "%v", cmd)
+		assert.False(t, UserVisible(cmd), "%v", cmd)
 	}
 }
 

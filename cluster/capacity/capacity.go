@@ -48,13 +48,13 @@ type fileSystem struct{ total, free pool }
 
 // pool divides the space of a file system among workers whose reports may add up to more.
 type pool struct {
-	has   uint64 // of the whole file system
-	asked uint64 // by all workers together
-	taken uint64 // part of asked that take has handled
+	has       uint64 // of the whole file system
+	requested uint64 // by all workers together
+	taken     uint64 // part of asked that take has handled
 }
 
 func (p *pool) add(asked, has uint64) {
-	p.asked += asked
+	p.requested += asked
 	p.has = max(p.has, has)
 }
 
@@ -67,10 +67,10 @@ func (p *pool) take(asked uint64) uint64 {
 
 // share returns has × taken ÷ asked, rounded down.
 func (p *pool) share(taken uint64) uint64 {
-	if p.asked <= p.has {
+	if p.requested <= p.has {
 		return taken
 	}
 	high, low := bits.Mul64(p.has, taken)
-	share, _ := bits.Div64(high, low, p.asked) // taken ≤ asked, so high < asked
+	share, _ := bits.Div64(high, low, p.requested) // taken ≤ asked, so high < asked
 	return share
 }

@@ -33,7 +33,7 @@ func (c *Catalog) bootstrap(e entry, boot *messages.Bootstrap) *messages.Command
 	switch {
 	case !validName(boot.GetClusterId()):
 		field = "cluster_id"
-	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= MaxMembers:
+	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= MaxReplicas:
 		field = "replication_factor"
 	case boot.ClusterVersion == 0:
 		field = "cluster_version"

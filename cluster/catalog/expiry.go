@@ -97,7 +97,7 @@ func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResu
 		}
 		row := c.fileAt(key)
 		tenant, path := SplitFileKey(key[len(prefixFile):])
-		expired, skipTo := c.judgeAge(tenant, path, row)
+		expired, skipTo := c.rowExpired(tenant, path, row)
 		if x.Cursor = max(key+"\x00", skipTo); !expired {
 			continue
 		}
@@ -116,12 +116,12 @@ func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResu
 	return res
 }
 
-// judgeAge reports whether a row has expired. skipTo is a key before which no further row can expire, or "".
-func (c *Catalog) judgeAge(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
+// rowExpired reports whether a row has expired. skipTo is a key before which no further row can expire, or "".
+func (c *Catalog) rowExpired(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
 	record, limit := recordOf(path), c.cluster.GetSettings().GetUploadExpirySeconds()
 	switch {
 	case row.Old():
-		return c.judgeVersionAge(tenant, path, row)
+		return c.versionExpired(tenant, path, row)
 	case record == "" && path < model.PartsDir:
 		return false, fileKey(tenant, model.PartsDir)
 	case record == "" && path < model.UploadsDir:
@@ -139,8 +139,8 @@ func (c *Catalog) judgeAge(tenant, path string, row *messages.FileRow) (expired 
 	return c.older(row, min(cmp.Or(limit, orphanSeconds), orphanSeconds)), ""
 }
 
-// judgeVersionAge is judgeAge for an old version. A delete marker stays until it hides nothing any more.
-func (c *Catalog) judgeVersionAge(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
+// versionExpired is rowExpired for an old version. A delete marker stays until it hides nothing any more.
+func (c *Catalog) versionExpired(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
 	rule := c.ruleFor(tenant, path)
 	if rule.KeepSeconds != 0 {
 		return c.older(row, rule.KeepSeconds) &&

@@ -136,7 +136,7 @@ func (c *Catalog) checkReplace(
 	if refused := c.checkSource(file); refused != nil {
 		return refused
 	}
-	if refused := c.checkTierAsked(file); refused != nil {
+	if refused := c.checkRequestedTier(file); refused != nil {
 		return refused
 	}
 	if sameContent(file, old) {

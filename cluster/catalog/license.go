@@ -75,7 +75,7 @@ func (c *Catalog) noteLicenseTime(e entry, note *messages.NoteLicenseTime) *mess
 	old := c.cluster.GetLicense()
 	judge := license.Note
 	if !c.since(2) {
-		judge = license.NoteOnward
+		judge = license.NoteMonotonic
 	}
 	if next := judge(old, note.GetAtUnixMs()); next != nil {
 		row := c.nextCluster()
@@ -152,9 +152,9 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 	return nil
 }
 
-// checkTierAsked refuses a file whose tier was requested by name and is not licensed. Files that get their tier from
-// their path are stored in any case, with as many copies as there are.
-func (c *Catalog) checkTierAsked(file *messages.FileAttributes) *messages.CommandResult {
+// checkRequestedTier refuses a file whose tier was requested by name and is not licensed. Files that get their tier
+// from their path are stored in any case, with as many copies as there are.
+func (c *Catalog) checkRequestedTier(file *messages.FileAttributes) *messages.CommandResult {
 	if file.TierAsked == 0 || file.Tenant == model.SystemTenant { // the archive of the catalog needs no licence
 		return nil
 	}

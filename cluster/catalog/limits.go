@@ -20,8 +20,8 @@ const (
 	MaxRecordBytes = 64 << 20
 	// MaxVolumeBytes bounds every offset in a volume file.
 	MaxVolumeBytes = 1 << 56
-	// MaxMembers bounds the members of a volume, and so the replication factor.
-	MaxMembers = 16
+	// MaxReplicas bounds the members of a volume, and so the replication factor.
+	MaxReplicas = 16
 	// MaxNameBytes bounds node ids, addresses and labels.
 	MaxNameBytes = 256
 	// MaxDecisionBytes bounds the reason kept on a volume row.

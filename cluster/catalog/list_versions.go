@@ -97,7 +97,7 @@ func (h *history) walk() {
 		if row == nil {
 			return
 		}
-		listed, next := h.judge(row)
+		listed, next := h.selectRow(row)
 		if listed && room == 0 {
 			break
 		}
@@ -120,8 +120,9 @@ func (h *history) isNewest(name string, row *messages.FileRow) bool {
 	return h.c.Newest(h.m.Tenant, h.pathOf(name)).VersionID() == row.VersionID()
 }
 
-// judge reports whether a row belongs on the page, and returns the id below which the versions of its name continue.
-func (h *history) judge(row *messages.FileRow) (listed bool, below uint64) {
+// selectRow reports whether a row belongs on the page, and returns the id below which the versions of its name
+// continue.
+func (h *history) selectRow(row *messages.FileRow) (listed bool, below uint64) {
 	switch {
 	case h.m.Of == messages.List_VERSIONS:
 		return true, row.VersionID()

@@ -58,7 +58,7 @@ func (c *Catalog) checkChange(row *messages.VolumeRow, change *messages.ChangeMe
 		return refuseState(row)
 	case len(change.Add)+len(change.Remove) == 0:
 		return refuse("bad_field", "field", "add and remove")
-	case len(change.Add) > 0 && !validNames(change.Add, MaxMembers), len(row.Members)+len(change.Add) > 2*MaxMembers:
+	case len(change.Add) > 0 && !validNames(change.Add, MaxReplicas), len(row.Members)+len(change.Add) > 2*MaxReplicas:
 		return refuse("bad_field", "field", "add")
 	case !validText(change.Cause, MaxDecisionBytes):
 		return refuse("bad_field", "field", "cause")

@@ -110,7 +110,7 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case adopt.ReplicaGen == 0 ||
-		adopt.ReplicaGen >= c.cluster.AdoptBelow && (!c.since(2) || Gave(c.cluster, adopt.ReplicaGen)),
+		adopt.ReplicaGen >= c.cluster.AdoptBelow && (!c.since(2) || IssuedGeneration(c.cluster, adopt.ReplicaGen)),
 		adopt.ReplicaGen > c.cluster.NextReplicaGen+RecoveryGap:
 		return refuse("copy_too_new", "node", adopt.Node, "volume", decimal(row.Id),
 			"replica_gen", decimal(adopt.ReplicaGen))
@@ -129,7 +129,7 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		return refuse("members_changed", "volume", decimal(row.Id)) // the row is newer than this copy
 	case i >= 0:
 		row.Members[i] = &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen}
-	case len(row.Members) >= 2*MaxMembers:
+	case len(row.Members) >= 2*MaxReplicas:
 		return refuse("bad_field", "field", "node")
 	default:
 		row.Members = append(row.Members, &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen})
@@ -163,7 +163,7 @@ func (c *Catalog) adoptVolume(e entry, adopt *messages.AdoptVolume) *messages.Co
 		field = "generation"
 	case adopt.End > MaxVolumeBytes:
 		field = "end"
-	case len(adopt.Copies) == 0 || len(adopt.Copies) > MaxMembers || !c.validCopies(adopt.Copies):
+	case len(adopt.Copies) == 0 || len(adopt.Copies) > MaxReplicas || !c.validCopies(adopt.Copies):
 		field = "copies"
 	case !validText(adopt.Cause, MaxDecisionBytes):
 		field = "cause"

@@ -72,9 +72,9 @@ func (c *Catalog) setTier(e entry, set *messages.SetTier) *messages.CommandResul
 	switch {
 	case t == nil || !validTier(t.Tier):
 		return refuse("bad_field", "field", "tier")
-	case t.Copies > MaxMembers:
+	case t.Copies > MaxReplicas:
 		return refuse("bad_field", "field", "copies")
-	case t.MinCopies > MaxMembers || t.Copies != 0 && t.MinCopies > t.Copies:
+	case t.MinCopies > MaxReplicas || t.Copies != 0 && t.MinCopies > t.Copies:
 		return refuse("bad_field", "field", "min_copies")
 	case !slices.Contains([]string{"", "any", "nvme", "ssd", "hdd"}, t.DiskPreference):
 		return refuse("bad_field", "field", "disk_preference")

@@ -10,8 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// surveyPatience is the number of log entries after which an abandoned survey is dropped.
-const surveyPatience = 1 << 20
+// surveyExpiryEntries is the number of log entries after which an abandoned survey is dropped.
+const surveyExpiryEntries = 1 << 20
 
 // survey computes the usage of all tenants from the rows of their files, a part at a time. When a row changes that it
 // has passed, it corrects its sums, so that they are exact at the end. It is not part of the state: after a restart the
@@ -104,7 +104,7 @@ func (c *Catalog) Miscounted() []*messages.UsageDifference {
 // surveyed corrects the survey when a row changes that it has passed. before and after are "" if there is no row.
 func (c *Catalog) surveyed(key, before, after string) {
 	s := c.survey
-	if c.applied > s.moved+surveyPatience {
+	if c.applied > s.moved+surveyExpiryEntries {
 		c.survey = nil
 		return
 	}

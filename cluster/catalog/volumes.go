@@ -61,7 +61,7 @@ func (c *Catalog) createVolume(e entry, create *messages.CreateVolume) *messages
 	if !validTier(create.GetTier()) {
 		return refuse("bad_field", "field", "tier")
 	}
-	if !validNames(create.GetMembers(), MaxMembers) {
+	if !validNames(create.GetMembers(), MaxReplicas) {
 		return refuse("bad_field", "field", "members")
 	}
 	if !validText(create.GetDecision(), MaxDecisionBytes) {
@@ -110,7 +110,7 @@ func (c *Catalog) sealVolume(e entry, seal *messages.SealVolume) *messages.Comma
 	if len(seal.Digest) > MaxNameBytes {
 		return refuse("bad_field", "field", "digest")
 	}
-	if len(seal.Fenced) > MaxMembers {
+	if len(seal.Fenced) > MaxReplicas {
 		return refuse("bad_field", "field", "fenced")
 	}
 	switch v.row.State {

@@ -62,9 +62,9 @@ func Compare(a, b Candidate) int {
 	)
 }
 
-// HandsOver reports whether the master should hand over to best, which must be of a better class. A master that an
+// ShouldHandOver reports whether the master should hand over to best, which must be of a better class. A master that an
 // operator promoted stays, unless it is unhealthy or its disk is slow or nearly full.
-func HandsOver(self, best Candidate, promoted bool) bool {
+func ShouldHandOver(self, best Candidate, promoted bool) bool {
 	if promoted && self.State == messages.WorkerState_HEALTHY && !self.SlowDisk &&
 		FreeClass(self.Free, self.Total) > 0 {
 		return false

@@ -76,6 +76,6 @@ func TestHandsOver_ToOneThatIsBetterByClassUnlessAnOperatorPromotedTheMaster(t *
 		{"better by disk type, but slow", hdd, with(ssd, func(c *Candidate) { c.SlowDisk = true }), false, false},
 		{"promoted, not much room", with(hdd, func(c *Candidate) { c.Free = 6 }), ssd, true, false},
 	} {
-		assert.Equal(t, c.want, HandsOver(c.self, c.best, c.promoted), c.what)
+		assert.Equal(t, c.want, ShouldHandOver(c.self, c.best, c.promoted), c.what)
 	}
 }

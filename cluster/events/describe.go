@@ -14,7 +14,7 @@ import (
 // Description is an event in words.
 type Description struct{ Kind, Severity, Text, Cause string }
 
-var wordings = map[messages.EventRow_Kind]struct{ kind, severity, text string }{
+var templates = map[messages.EventRow_Kind]struct{ kind, severity, text string }{
 	messages.EventRow_FOUNDED:          {"cluster", warning.Info, "the cluster {subject} was founded"},
 	messages.EventRow_VERSION_RAISED:   {"cluster", warning.Info, "the cluster works as version {number}"},
 	messages.EventRow_TAKEN_OVER:       {"cluster", warning.Warning, "a take-over began generation {number}"},
@@ -62,7 +62,7 @@ var jobStates = map[messages.JobState]string{
 
 // Describe puts an event into words.
 func Describe(e *messages.EventRow) Description {
-	w := wordings[e.Kind]
+	w := templates[e.Kind]
 	facts := strings.NewReplacer(
 		"{worker}", e.Worker, "{subject}", e.Subject, "{number}", strconv.FormatUint(e.Number, 10))
 	d := Description{Kind: w.kind, Severity: w.severity, Text: facts.Replace(w.text), Cause: e.Cause}

@@ -34,16 +34,16 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Welcome Verdict = iota
+	Accept  Verdict = iota
 	Refuse          // an older start, or a second process of the same one
-	Ask             // check whether the known process still runs: its directory may have been copied
+	Probe           // check whether the known process still runs: its directory may have been copied
 	Confirm         // refuse; if the claimant answers at the known address, its disk was restored
 )
 
-// JudgeClaim compares a claim with the process that is known under the same node id. Two cases need a check at the
+// CheckClaim compares a claim with the process that is known under the same node id. Two cases need a check at the
 // known address. A newer start at another address is either a moved node or a copied directory. An older start at the
 // same address is a restored disk if the claimant answers there.
-func JudgeClaim(known, claim Claim) Verdict {
+func CheckClaim(known, claim Claim) Verdict {
 	sameBoot := known.Boot != 0 && known.Boot == claim.Boot
 	switch {
 	case claim.Incarnation < known.Incarnation, claim.Incarnation == known.Incarnation && known.Boot != 0 && !sameBoot:
@@ -52,7 +52,7 @@ func JudgeClaim(known, claim Claim) Verdict {
 		}
 		return Refuse
 	case known.Address != "" && known.Address != claim.Address && !sameBoot:
-		return Ask
+		return Probe
 	}
-	return Welcome
+	return Accept
 }

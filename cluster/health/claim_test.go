@@ -16,13 +16,13 @@ func TestJudgeClaim(t *testing.T) {
 		known, claim health.Claim
 		want         health.Verdict
 	}{
-		{"the same process", known, health.Claim{Address: "a:1", Incarnation: 5, Boot: 77}, health.Welcome},
+		{"the same process", known, health.Claim{Address: "a:1", Incarnation: 5, Boot: 77}, health.Accept},
 		{"the same process at another address", known, health.Claim{Address: "b:1", Incarnation: 5, Boot: 77},
-			health.Welcome},
+			health.Accept},
 		{"the next start in the same place", known, health.Claim{Address: "a:1", Incarnation: 6, Boot: 78},
-			health.Welcome},
+			health.Accept},
 		{"a newer start elsewhere: moved or copied", known,
-			health.Claim{Address: "b:1", Incarnation: 6, Boot: 78}, health.Ask},
+			health.Claim{Address: "b:1", Incarnation: 6, Boot: 78}, health.Probe},
 		{"an older start", known, health.Claim{Address: "b:1", Incarnation: 4, Boot: 76}, health.Refuse},
 		{"an older start in the same place", known, health.Claim{Address: "a:1", Incarnation: 4, Boot: 76},
 			health.Confirm},
@@ -33,13 +33,13 @@ func TestJudgeClaim(t *testing.T) {
 		{"a second process in the same place", known, health.Claim{Address: "a:1", Incarnation: 5, Boot: 78},
 			health.Confirm},
 		{"the same start, known by its row only", byRow, health.Claim{Address: "a:1", Incarnation: 5, Boot: 78},
-			health.Welcome},
+			health.Accept},
 		{"the same start elsewhere, known by its row only", byRow,
-			health.Claim{Address: "b:1", Incarnation: 5, Boot: 78}, health.Ask},
+			health.Claim{Address: "b:1", Incarnation: 5, Boot: 78}, health.Probe},
 		{"a newer start elsewhere, known by its row only", byRow,
-			health.Claim{Address: "b:1", Incarnation: 6, Boot: 78}, health.Ask},
-		{"nobody is known", health.Claim{}, health.Claim{Address: "b:1", Incarnation: 1, Boot: 78}, health.Welcome},
+			health.Claim{Address: "b:1", Incarnation: 6, Boot: 78}, health.Probe},
+		{"nobody is known", health.Claim{}, health.Claim{Address: "b:1", Incarnation: 1, Boot: 78}, health.Accept},
 	} {
-		assert.Equal(t, c.want, health.JudgeClaim(c.known, c.claim), c.what)
+		assert.Equal(t, c.want, health.CheckClaim(c.known, c.claim), c.what)
 	}
 }

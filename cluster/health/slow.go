@@ -38,9 +38,9 @@ type diskState struct {
 	reason   string
 }
 
-// Judge takes the newest measurement of every worker. Workers that are missing are
+// Update takes the newest measurement of every worker. Workers that are missing are
 // forgotten; one whose speed is not known stays as it was.
-func (s *SlowDisks) Judge(disks []DiskSpeed, now time.Time) {
+func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 	disks = slices.Clone(disks)
 	for i := range disks {
 		if disks[i].Age >= measuredFor {
@@ -61,7 +61,7 @@ func (s *SlowDisks) Judge(disks []DiskSpeed, now time.Time) {
 			state.changing = time.Time{}
 			continue
 		}
-		state.judge(d.Sync, peers, now)
+		state.update(d.Sync, peers, now)
 	}
 	s.disks = judged
 }
@@ -74,7 +74,7 @@ func (s *SlowDisks) Reason(node string) string {
 	return ""
 }
 
-func (d *diskState) judge(sync, peers time.Duration, now time.Time) {
+func (d *diskState) update(sync, peers time.Duration, now time.Time) {
 	limit := max(slowFloor, slowFactor*peers)
 	if d.slow {
 		limit /= 2

@@ -46,13 +46,13 @@ func TestSlowDisks_AreMuchSlowerThanTheirPeers(t *testing.T) {
 		{"a slow one among them", hdd(speeds(1*ms, 1*ms, 1*ms, 20*ms, 600*ms, 20*ms), 3, 4, 5), []string{"n-5"}},
 	} {
 		var s SlowDisks
-		s.Judge(speeds(1*ms, 1*ms, 1*ms, 1*ms, 1*ms, 1*ms)[:len(c.disks)], time.Unix(0, 0))
+		s.Update(speeds(1*ms, 1*ms, 1*ms, 1*ms, 1*ms, 1*ms)[:len(c.disks)], time.Unix(0, 0))
 		var slow []string
 		for at := time.Duration(0); at <= slowAfter; at += time.Second {
 			for _, d := range c.disks {
 				assert.Empty(t, s.Reason(d.Node), "%s: not at once", c.what)
 			}
-			s.Judge(c.disks, time.Unix(0, 0).Add(at))
+			s.Update(c.disks, time.Unix(0, 0).Add(at))
 		}
 		for _, d := range c.disks {
 			if s.Reason(d.Node) != "" {
@@ -62,7 +62,7 @@ func TestSlowDisks_AreMuchSlowerThanTheirPeers(t *testing.T) {
 		assert.Equal(t, c.want, slow, c.what)
 	}
 	var s SlowDisks
-	s.Judge(speeds(1*ms, 1*ms, 104321*time.Microsecond), time.Unix(0, 0))
+	s.Update(speeds(1*ms, 1*ms, 104321*time.Microsecond), time.Unix(0, 0))
 	assert.Equal(t,
 		"making a write durable takes 100ms, on the other disks 1ms", s.Reason("n-3"), "a new master sees it at once")
 }
@@ -73,7 +73,7 @@ func changes(span int, speed func(second int) time.Duration) (at []int) {
 	var s SlowDisks
 	slow := false
 	for second := range span {
-		s.Judge(speeds(1*ms, 1*ms, 1*ms, speed(second)), time.Unix(int64(second), 0))
+		s.Update(speeds(1*ms, 1*ms, 1*ms, speed(second)), time.Unix(int64(second), 0))
 		if now := s.Reason("n-4") != ""; now != slow {
 			slow, at = now, append(at, second)
 		}
@@ -142,19 +142,19 @@ func TestSlowDisks_OldRelapsesAreForgotten(t *testing.T) {
 func TestSlowDisks_AnOldMeasurementIsNone(t *testing.T) {
 	var s SlowDisks
 	disks := speeds(1*ms, 1*ms, 1*ms, 1*ms)
-	s.Judge(disks, time.Unix(0, 0))
+	s.Update(disks, time.Unix(0, 0))
 	for second := range 100 {
 		disks[3].Sync, disks[3].Age = 100*ms, time.Duration(max(0, second-2))*time.Second // it was heard for 2 s
 		if second > 2 {
 			disks[3].Age += measuredFor
 		}
-		s.Judge(disks, time.Unix(int64(second), 0))
+		s.Update(disks, time.Unix(int64(second), 0))
 		assert.Empty(t, s.Reason("n-4"), "second %d", second)
 	}
 	old := speeds(100*ms, 1*ms, 1*ms)
 	old[1].Age, old[2].Age = measuredFor, measuredFor
 	s = SlowDisks{}
-	s.Judge(old, time.Unix(0, 0))
+	s.Update(old, time.Unix(0, 0))
 	assert.Empty(t, s.Reason("n-1"), "there is nothing to compare it with")
 }
 
@@ -164,7 +164,7 @@ func TestSlowDisks_EachRelapseDoublesTheWaitUpToTenMinutes(t *testing.T) {
 	// until returns how long the fourth disk is measured at a speed before the judgement is slow or not.
 	until := func(slow bool, sync time.Duration) time.Duration {
 		for from := now; now.Sub(from) < time.Hour; now = now.Add(time.Second) {
-			s.Judge(speeds(1*ms, 1*ms, 1*ms, sync), now)
+			s.Update(speeds(1*ms, 1*ms, 1*ms, sync), now)
 			if (s.Reason("n-4") != "") == slow {
 				return now.Sub(from)
 			}
@@ -185,10 +185,10 @@ func TestSlowDisks_EachRelapseDoublesTheWaitUpToTenMinutes(t *testing.T) {
 func TestSlowDisks_AWorkerThatWasRemovedComesBackWithoutItsPast(t *testing.T) {
 	var s SlowDisks
 	disks := speeds(1*ms, 1*ms, 100*ms)
-	s.Judge(disks, time.Unix(0, 0))
+	s.Update(disks, time.Unix(0, 0))
 	assert.NotEmpty(t, s.Reason("n-3"))
-	s.Judge(disks[:2], time.Unix(1, 0))
+	s.Update(disks[:2], time.Unix(1, 0))
 	disks[2].Sync = ms // a new disk under the old name
-	s.Judge(disks, time.Unix(2, 0))
+	s.Update(disks, time.Unix(2, 0))
 	assert.Empty(t, s.Reason("n-3"))
 }

@@ -3,11 +3,11 @@ package health
 import "time"
 
 // A suspicion lasts suspectFor, and then until the worker reports again. It doubles with each relapse, up to
-// suspectForMost. A worker that was trusted for calmAfter starts again at suspectFor.
+// suspectForMost. A worker that was trusted for resetAfter starts again at suspectFor.
 const (
 	suspectFor     = 3 * time.Second
 	suspectForMost = time.Minute
-	calmAfter      = time.Minute
+	resetAfter     = time.Minute
 )
 
 // Suspects are the workers that get no new data for now, because a write to them failed. The zero value
@@ -29,7 +29,7 @@ func (s *Suspects) Suspect(node, by, reason string, now time.Time) (wait time.Du
 	}
 	w := s.workers[node]
 	switch {
-	case w == nil || w.reason == "" && now.Sub(w.since) >= calmAfter:
+	case w == nil || w.reason == "" && now.Sub(w.since) >= resetAfter:
 		w = &suspicion{wait: suspectFor}
 	case w.reason == "":
 		w.wait = min(2*w.wait, suspectForMost)
@@ -45,8 +45,8 @@ func (s *Suspects) Suspect(node, by, reason string, now time.Time) (wait time.Du
 	return w.wait
 }
 
-// Heard records a sign of life from a worker, and ends its suspicion if the wait is over.
-func (s *Suspects) Heard(node string, now time.Time) {
+// MarkAlive records a sign of life from a worker, and ends its suspicion if the wait is over.
+func (s *Suspects) MarkAlive(node string, now time.Time) {
 	if w := s.workers[node]; w != nil && w.reason != "" && now.Sub(w.since) >= w.wait {
 		w.since, w.reason = now, ""
 	}

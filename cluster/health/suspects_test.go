@@ -15,14 +15,14 @@ func TestSuspects_AreTriedAgainAfterPausesThatGrow(t *testing.T) {
 		wait := time.Duration(seconds) * time.Second
 		assert.Equal(t, wait, s.Suspect("a", "b", "it is silent", now))
 		assert.Zero(t, s.Suspect("a", "c", "it is silent", now), "nothing new")
-		s.Heard("a", now.Add(wait-1))
+		s.MarkAlive("a", now.Add(wait-1))
 		assert.Equal(t, "it is silent", s.Reason("a"))
 		now = now.Add(wait)
-		s.Heard("a", now)
+		s.MarkAlive("a", now)
 		assert.Empty(t, s.Reason("a"))
 		now = now.Add(time.Second)
 	}
-	now = now.Add(calmAfter)
+	now = now.Add(resetAfter)
 	assert.Equal(t, suspectFor, s.Suspect("a", "", "it is silent", now), "it was well for a while")
 }
 

@@ -16,7 +16,7 @@ const (
 	DegradedAt       = 3
 	UnreachableAt    = 5
 	DecommissionedAt = 10
-	ComeBackAfter    = 3
+	RecoverAfter     = 3
 )
 
 // steps are the transitions by missed intervals, one after the other.
@@ -47,10 +47,10 @@ type Tracker struct {
 }
 
 type worker struct {
-	state messages.WorkerState
-	heard time.Time // last heartbeat, real or inferred from the logged state
-	last  time.Time // last real heartbeat; zero if none
-	row   int       // heartbeats in a row
+	state         messages.WorkerState
+	lastHeartbeat time.Time // last heartbeat, real or inferred from the logged state
+	last          time.Time // last real heartbeat; zero if none
+	row           int       // heartbeats in a row
 }
 
 // NewTracker begins at now.
@@ -72,14 +72,14 @@ func (t *Tracker) Follow(node string, state messages.WorkerState, now time.Time)
 		delete(t.workers, node)
 	case w == nil:
 		grace := now.Add(t.interval)
-		t.workers[node] = &worker{state: state, heard: grace.Add(-time.Duration(resumeAt[state]) * t.interval)}
+		t.workers[node] = &worker{state: state, lastHeartbeat: grace.Add(-time.Duration(resumeAt[state]) * t.interval)}
 	default:
 		w.state = state
 	}
 }
 
-// Heard notes a heartbeat.
-func (t *Tracker) Heard(node string, now time.Time) {
+// RecordHeartbeat notes a heartbeat.
+func (t *Tracker) RecordHeartbeat(node string, now time.Time) {
 	w := t.workers[node]
 	if w == nil {
 		return
@@ -89,7 +89,7 @@ func (t *Tracker) Heard(node string, now time.Time) {
 	} else {
 		w.row = 1
 	}
-	w.heard, w.last = now, now
+	w.lastHeartbeat, w.last = now, now
 }
 
 // Missed is how many whole intervals a worker has missed.
@@ -98,7 +98,7 @@ func (t *Tracker) Missed(node string, now time.Time) int {
 	if w == nil {
 		return 0
 	}
-	return max(0, int(now.Sub(w.heard)/t.interval))
+	return max(0, int(now.Sub(w.lastHeartbeat)/t.interval))
 }
 
 // Shown returns the number of missed heartbeats to display. A heartbeat less than half an interval late does not count.
@@ -109,7 +109,7 @@ func (t *Tracker) Shown(node string, last *messages.WorkerTransition, now, clock
 		return 0
 	}
 	missed := t.Missed(node, now)
-	if missed == 1 && now.Sub(w.heard) < t.interval+t.interval/2 {
+	if missed == 1 && now.Sub(w.lastHeartbeat) < t.interval+t.interval/2 {
 		return 0
 	}
 	if w.last.IsZero() && w.state != messages.WorkerState_HEALTHY && last.GetMissed() > 0 {
@@ -120,15 +120,15 @@ func (t *Tracker) Shown(node string, last *messages.WorkerTransition, now, clock
 }
 
 // Later advances heard by deaf, the time for which this node could not receive, but not beyond now.
-func Later(heard time.Time, deaf time.Duration, now time.Time) time.Time {
-	if heard = heard.Add(deaf); heard.After(now) {
+func Later(seenAt time.Time, deaf time.Duration, now time.Time) time.Time {
+	if seenAt = seenAt.Add(deaf); seenAt.After(now) {
 		return now
 	}
-	return heard
+	return seenAt
 }
 
-// LastHeard returns when this master last got a heartbeat from node, or the zero time.
-func (t *Tracker) LastHeard(node string) time.Time {
+// LastHeartbeat returns when this master last got a heartbeat from node, or the zero time.
+func (t *Tracker) LastHeartbeat(node string) time.Time {
 	if w := t.workers[node]; w != nil {
 		return w.last
 	}
@@ -141,14 +141,14 @@ func (t *Tracker) LastHeard(node string) time.Time {
 func (t *Tracker) Tick(now time.Time) []Transition {
 	if late := now.Sub(t.ticked); late > t.interval {
 		for _, w := range t.workers {
-			w.heard = w.heard.Add(late)
+			w.lastHeartbeat = w.lastHeartbeat.Add(late)
 		}
 	}
 	t.ticked = now
 	var out []Transition
 	for node, w := range t.workers {
 		missed := t.Missed(node, now)
-		if w.state != messages.WorkerState_HEALTHY && missed == 0 && w.row >= ComeBackAfter {
+		if w.state != messages.WorkerState_HEALTHY && missed == 0 && w.row >= RecoverAfter {
 			out = append(out, Transition{
 				Node: node, From: w.state, To: messages.WorkerState_HEALTHY,
 				Cause: fmt.Sprintf("%d heartbeats in a row", w.row),
@@ -184,9 +184,9 @@ const MinBrakeWorkers = 5
 // Threshold is how many of n missing workers engage the brake.
 func (b *Brake) Threshold(n int) int { return max(2, int(b.Share*float64(n))+1) }
 
-// Judge engages the brake, or releases it when the workers are back. missing has the workers that are degraded or worse
-// and have not left. n counts all workers except those decommissioned before this storm.
-func (b *Brake) Judge(missing []string, n int, now time.Time) (engaged bool, reason string) {
+// Update engages the brake, or releases it when the workers are back. missing has the workers that are degraded or
+// worse and have not left. n counts all workers except those decommissioned before this storm.
+func (b *Brake) Update(missing []string, n int, now time.Time) (engaged bool, reason string) {
 	if b.since == nil {
 		b.since = make(map[string]time.Time)
 	}

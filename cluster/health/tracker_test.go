@@ -31,7 +31,7 @@ func run(t *Tracker, from, to time.Duration, each func(at time.Duration)) (out [
 func TestTracker_StepsAtExactlyThreeFiveAndTenMissedIntervals(t *testing.T) {
 	tr := NewTracker(interval, begin)
 	tr.Follow("a", messages.WorkerState_HEALTHY, begin)
-	tr.Heard("a", begin)
+	tr.RecordHeartbeat("a", begin)
 	assert.Equal(t,
 		[]string{"3s a HEALTHY>DEGRADED 3", "5s a DEGRADED>UNREACHABLE 5", "10s a UNREACHABLE>DECOMMISSIONED 10"},
 		run(tr, 0, 20*time.Second, nil))
@@ -42,7 +42,7 @@ func TestTracker_TwoMissedIntervalsAreNothing(t *testing.T) {
 	tr.Follow("a", messages.WorkerState_HEALTHY, begin)
 	assert.Empty(t, run(tr, 0, 30*time.Second, func(at time.Duration) {
 		if at%(2750*time.Millisecond) == 0 {
-			tr.Heard("a", begin.Add(at))
+			tr.RecordHeartbeat("a", begin.Add(at))
 		}
 	}))
 }
@@ -68,7 +68,7 @@ func TestTracker_ComesBackAfterSeveralHeartbeatsInARow(t *testing.T) {
 	}
 	assert.Equal(t, []string{"6s a UNREACHABLE>HEALTHY 0"}, run(tr, 0, 7*time.Second, func(at time.Duration) {
 		if beats[at] {
-			tr.Heard("a", begin.Add(at))
+			tr.RecordHeartbeat("a", begin.Add(at))
 		}
 	}), "the one before the gap does not count")
 }
@@ -76,7 +76,7 @@ func TestTracker_ComesBackAfterSeveralHeartbeatsInARow(t *testing.T) {
 func TestTracker_TimeInWhichItStoodStillDoesNotCount(t *testing.T) {
 	tr := NewTracker(interval, begin)
 	tr.Follow("a", messages.WorkerState_HEALTHY, begin)
-	tr.Heard("a", begin)
+	tr.RecordHeartbeat("a", begin)
 	assert.Empty(t, run(tr, 0, time.Second, nil))
 	assert.Empty(t, tr.Tick(begin.Add(21*time.Second)), "20 s of SIGSTOP")
 	assert.Equal(t, []string{"23s a HEALTHY>DEGRADED 3"}, run(tr, 21*time.Second+interval/4, 24*time.Second, nil))
@@ -85,7 +85,7 @@ func TestTracker_TimeInWhichItStoodStillDoesNotCount(t *testing.T) {
 func TestTracker_ShowsNoHeartbeatAsMissedThatIsOnItsWay(t *testing.T) {
 	tr := NewTracker(interval, begin)
 	tr.Follow("a", messages.WorkerState_HEALTHY, begin)
-	tr.Heard("a", begin)
+	tr.RecordHeartbeat("a", begin)
 	shown := func(after time.Duration) int { return tr.Shown("a", nil, begin.Add(after), begin.Add(after)) }
 	for after, want := range map[time.Duration]int{
 		interval: 0, interval + interval/3: 0, interval + interval/2: 1, 2 * interval: 2, 3*interval + interval/3: 3,
@@ -106,7 +106,7 @@ func TestTracker_TheCountOfADeadWorkerGoesOnUnderANewMaster(t *testing.T) {
 	assert.Equal(t, DegradedAt+70, tr.Shown("a", degraded, elected.Add(10*interval), elected.Add(10*interval)))
 	assert.Equal(t, DegradedAt, tr.Shown("a", degraded, elected, begin.Add(-time.Hour)),
 		"by a clock that is behind it has missed no fewer")
-	tr.Heard("a", elected.Add(10*interval))
+	tr.RecordHeartbeat("a", elected.Add(10*interval))
 	assert.Zero(t, tr.Shown("a", degraded, elected.Add(10*interval), elected.Add(10*interval)))
 }
 
@@ -136,7 +136,7 @@ func TestBrake_EngagesWhenManyGoMissingAtOnce(t *testing.T) {
 		for i := range c.missing {
 			missing = append(missing, fmt.Sprint(i))
 		}
-		engaged, reason := b.Judge(missing, c.n, begin)
+		engaged, reason := b.Update(missing, c.n, begin)
 		assert.Equal(t, c.engaged, engaged, "%d of %d", c.missing, c.n)
 		assert.Equal(t, c.engaged, reason != "")
 	}
@@ -145,7 +145,7 @@ func TestBrake_EngagesWhenManyGoMissingAtOnce(t *testing.T) {
 func TestBrake_HoldsUntilTheWorkersAreBackOrAnOperatorReleasesIt(t *testing.T) {
 	b := Brake{Share: 0.3, Window: 10 * interval}
 	held := func(at time.Duration, missing ...string) bool {
-		engaged, _ := b.Judge(missing, 6, begin.Add(at))
+		engaged, _ := b.Update(missing, 6, begin.Add(at))
 		return engaged
 	}
 	assert.False(t, held(0, "a"))

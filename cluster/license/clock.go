@@ -44,21 +44,21 @@ func Install(
 // The master logs the time every NoteEvery, and at once when a licence ends. A larger step is a leap: the cluster was
 // off, or its clocks were wrong. A leap becomes final after a day.
 const (
-	leapSlackMs  = int64(10 * time.Minute / time.Millisecond)
-	leapTrustMs  = int64(24 * time.Hour / time.Millisecond)
-	wentBackMs   = int64(time.Minute / time.Millisecond) // smaller steps back are clock skew
-	leapBeyondMs = int64(NoteEvery/time.Millisecond) + leapSlackMs
+	jumpSlackMs   = int64(10 * time.Minute / time.Millisecond)
+	jumpTrustMs   = int64(24 * time.Hour / time.Millisecond)
+	minStepBackMs = int64(time.Minute / time.Millisecond) // smaller steps back are clock skew
+	jumpBeyondMs  = int64(NoteEvery/time.Millisecond) + jumpSlackMs
 )
 
-// leap reports whether time has advanced more than it can between two notes of a running cluster.
-func leap(old *messages.LicenseRow, nowMs int64) bool {
-	return nowMs-old.SeenUnixMs > leapBeyondMs || !old.Expired && nowMs-old.ExpiresUnixMs > leapSlackMs
+// isJump reports whether time has advanced more than it can between two notes of a running cluster.
+func isJump(old *messages.LicenseRow, nowMs int64) bool {
+	return nowMs-old.SeenUnixMs > jumpBeyondMs || !old.Expired && nowMs-old.ExpiresUnixMs > jumpSlackMs
 }
 
 // Note returns the row after the time was logged, or nil if nothing changes. Time only goes forward, but a recent leap
 // can be undone, including an expiry that it caused. So a briefly wrong clock does not end a licence for good.
 func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
-	if old == nil || nowMs == old.SeenUnixMs || nowMs < old.SeenUnixMs && !takesBack(old, nowMs) {
+	if old == nil || nowMs == old.SeenUnixMs || nowMs < old.SeenUnixMs && !undoesJump(old, nowMs) {
 		return nil
 	}
 	next := proto.CloneOf(old)
@@ -66,23 +66,23 @@ func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 	switch {
 	case nowMs < old.SeenUnixMs:
 		next.Expired, next.LeaptToUnixMs = nowMs >= old.ExpiresUnixMs, nowMs
-		if nowMs-old.LeaptFromUnixMs <= leapBeyondMs {
+		if nowMs-old.LeaptFromUnixMs <= jumpBeyondMs {
 			next.LeaptFromUnixMs, next.LeaptToUnixMs = 0, 0
 		}
 		return next
-	case leap(old, nowMs):
+	case isJump(old, nowMs):
 		if next.LeaptToUnixMs = nowMs; old.LeaptFromUnixMs == 0 {
 			next.LeaptFromUnixMs = old.SeenUnixMs
 		}
-	case nowMs-old.LeaptToUnixMs >= leapTrustMs:
+	case nowMs-old.LeaptToUnixMs >= jumpTrustMs:
 		next.LeaptFromUnixMs, next.LeaptToUnixMs = 0, 0
 	}
 	next.Expired = old.Expired || nowMs >= old.ExpiresUnixMs
 	return next
 }
 
-// NoteOnward is Note as clusters of version 1 have it: time only goes forward.
-func NoteOnward(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
+// NoteMonotonic is Note as clusters of version 1 have it: time only goes forward.
+func NoteMonotonic(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 	if old == nil || nowMs <= old.SeenUnixMs {
 		return nil
 	}
@@ -92,9 +92,9 @@ func NoteOnward(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 	return next
 }
 
-// takesBack reports whether a time shows that the newest leap was a wrong clock.
-func takesBack(old *messages.LicenseRow, nowMs int64) bool {
-	return old.LeaptFromUnixMs != 0 && nowMs >= old.LeaptFromUnixMs && old.SeenUnixMs-nowMs >= wentBackMs
+// undoesJump reports whether a time shows that the newest leap was a wrong clock.
+func undoesJump(old *messages.LicenseRow, nowMs int64) bool {
+	return old.LeaptFromUnixMs != 0 && nowMs >= old.LeaptFromUnixMs && old.SeenUnixMs-nowMs >= minStepBackMs
 }
 
 // TimeToNote returns the time to log: now, but no earlier than the start of a recent leap. Clocks that go further back
@@ -111,7 +111,7 @@ func NoteDue(row *messages.LicenseRow, now time.Time) bool {
 	}
 	ms := now.UnixMilli()
 	if ms <= row.SeenUnixMs {
-		return takesBack(row, ms)
+		return undoesJump(row, ms)
 	}
 	if row.Expired && row.LeaptFromUnixMs == 0 {
 		return false // the expiry is final

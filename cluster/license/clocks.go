@@ -14,9 +14,9 @@ type Clock struct {
 	Time time.Time
 }
 
-// Heard estimates a node's clock from the time it reported and the age of that report.
-func Heard(node string, told time.Time, ago time.Duration) Clock {
-	return Clock{Node: node, Time: told.Add(ago)}
+// EstimateClock estimates a node's clock from the time it reported and the age of that report.
+func EstimateClock(node string, reported time.Time, ago time.Duration) Clock {
+	return Clock{Node: node, Time: reported.Add(ago)}
 }
 
 // AgreedTime is the common time of the known clocks; agreed is false when those of half the

@@ -63,5 +63,5 @@ func TestAgreedTime_WantsMostClocks(t *testing.T) {
 }
 
 func TestHeard_AClockGoesOnAfterItTold(t *testing.T) {
-	assert.EqualValues(t, 130, Heard("a", time.Unix(100, 0), 30*time.Second).Time.Unix())
+	assert.EqualValues(t, 130, EstimateClock("a", time.Unix(100, 0), 30*time.Second).Time.Unix())
 }

@@ -88,8 +88,8 @@ func apply(conf *raftpb.ConfState, index uint64, c *raftpb.ConfChangeV2) (*raftp
 // Joint reports whether a change is under way.
 func Joint(conf *raftpb.ConfState) bool { return len(conf.VotersOutgoing) > 0 }
 
-// Member reports whether id votes or learns.
-func Member(conf *raftpb.ConfState, id uint64) bool {
+// Contains reports whether id votes or learns.
+func Contains(conf *raftpb.ConfState, id uint64) bool {
 	return slices.Contains(conf.Voters, id) || slices.Contains(conf.Learners, id) ||
 		slices.Contains(conf.VotersOutgoing, id) || slices.Contains(conf.LearnersNext, id)
 }

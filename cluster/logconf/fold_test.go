@@ -89,9 +89,9 @@ func TestMember_KnowsBothHalvesAndTheLearnersToCome(t *testing.T) {
 		Voters: []uint64{1}, VotersOutgoing: []uint64{2}, Learners: []uint64{3}, LearnersNext: []uint64{4},
 	}
 	for _, id := range []uint64{1, 2, 3, 4} {
-		assert.True(t, Member(conf, id))
+		assert.True(t, Contains(conf, id))
 	}
-	assert.False(t, Member(conf, 5))
+	assert.False(t, Contains(conf, 5))
 	assert.True(t, Voter(conf, 2))
 	assert.False(t, Voter(conf, 3))
 }

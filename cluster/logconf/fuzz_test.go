@@ -47,10 +47,10 @@ func newMember(t *testing.T, leads bool) *member {
 		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 	require.NoError(t, err)
-	m.settle()
+	m.runUntilIdle()
 	if leads {
 		require.NoError(t, m.node.Campaign())
-		m.settle()
+		m.runUntilIdle()
 		for _, kind := range []raftpb.MessageType{raftpb.MessageType_MsgPreVoteResp, raftpb.MessageType_MsgVoteResp} {
 			m.step(message(kind, func(v *raftpb.Message) { v.Term = proto.Uint64(6) }))
 		}
@@ -67,11 +67,11 @@ func (m *member) step(msg *raftpb.Message) {
 		return
 	}
 	_ = m.node.Step(msg) // what is stale or of a stranger is Raft's business
-	m.settle()
+	m.runUntilIdle()
 }
 
-// settle writes and applies what there is.
-func (m *member) settle() {
+// runUntilIdle writes and applies what there is.
+func (m *member) runUntilIdle() {
 	for !m.ended && m.node.HasReady() {
 		rd := m.node.Ready()
 		if !raft.IsEmptySnap(rd.Snapshot) {
@@ -154,7 +154,7 @@ func FuzzRefusal(f *testing.F) {
 		}
 		for i := 0; i < 25 && !m.ended; i++ { // it campaigns, or sends its heartbeats
 			m.node.Tick()
-			m.settle()
+			m.runUntilIdle()
 		}
 	})
 }

@@ -9,9 +9,9 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// betweenMembers are the kinds of messages that members of a log send each other. Other kinds are local, or would let a
-// peer propose entries or control this node.
-var betweenMembers = map[raftpb.MessageType]bool{
+// peerMessageTypes are the kinds of messages that members of a log send each other. Other kinds are local, or would let
+// a peer propose entries or control this node.
+var peerMessageTypes = map[raftpb.MessageType]bool{
 	raftpb.MessageType_MsgApp: true, raftpb.MessageType_MsgAppResp: true, raftpb.MessageType_MsgSnap: true,
 	raftpb.MessageType_MsgVote: true, raftpb.MessageType_MsgVoteResp: true, raftpb.MessageType_MsgPreVote: true,
 	raftpb.MessageType_MsgPreVoteResp: true,
@@ -30,7 +30,7 @@ func Refusal(m *raftpb.Message, self, last uint64) string {
 	switch from := m.GetFrom(); {
 	case from == 0 || from == self || raft.IsLocalMsgTarget(from):
 		return "it is from no other member"
-	case m.Type == nil || !betweenMembers[m.GetType()]:
+	case m.Type == nil || !peerMessageTypes[m.GetType()]:
 		return fmt.Sprintf("members do not send each other %s", m.GetType())
 	case m.GetTerm() == 0 && m.GetType() != raftpb.MessageType_MsgReadIndex &&
 		m.GetType() != raftpb.MessageType_MsgReadIndexResp:

@@ -105,7 +105,7 @@ func TestRefusal_KeepsFromRaftWhatItWouldBreakOn(t *testing.T) {
 }
 
 func TestRefusal_TakesEveryKindThatMembersSend(t *testing.T) {
-	for kind := range betweenMembers {
+	for kind := range peerMessageTypes {
 		m := message(kind, func(m *raftpb.Message) {
 			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1}},

@@ -52,8 +52,8 @@ type Principal struct {
 // TokenPrefix begins every token, so that people and loggers can recognize one.
 const TokenPrefix = "tiercel_"
 
-// Anybody is the principal of all requests to a node without authentication.
-var Anybody = Principal{Name: "anybody", Role: RoleAdmin}
+// Anonymous is the principal of all requests to a node without authentication.
+var Anonymous = Principal{Name: "anybody", Role: RoleAdmin}
 
 // Cluster reports whether p is bound to the cluster, not to one tenant.
 func (p *Principal) Cluster() bool { return p.Tenant == "" }

@@ -8,7 +8,7 @@ import (
 )
 
 // Decision describes a choice for the volume's row: the chosen workers with their terms, and how many were eligible.
-func Decision(judged []Judgement, copies int) string {
+func Decision(judged []Evaluation, copies int) string {
 	var b strings.Builder
 	eligible := 0
 	for _, j := range judged {
@@ -29,7 +29,7 @@ func Decision(judged []Judgement, copies int) string {
 }
 
 // Refusals sums up in words why workers were refused, such as " (2 disk full)"; empty: none was.
-func Refusals(judged []Judgement) string {
+func Refusals(judged []Evaluation) string {
 	counts := make(map[string]int)
 	for _, j := range judged {
 		if j.Refusal != "" {

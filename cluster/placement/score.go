@@ -69,8 +69,8 @@ func (w Weights) Check() error {
 // Terms are the parts of a score, each 0..1, before they are weighted.
 type Terms struct{ Free, Disk, Load, Latency float64 }
 
-// Judgement is the result of one choice for one worker.
-type Judgement struct {
+// Evaluation is the result of one choice for one worker.
+type Evaluation struct {
 	Node    string
 	Terms   Terms
 	Score   float64 // weighted sum of the terms
@@ -156,10 +156,10 @@ func Score(t model.Tier, preference string, w *Worker, by Weights) (Terms, float
 	return terms, by.Free*terms.Free + by.Disk*terms.Disk + by.Load*terms.Load + by.Latency*terms.Latency
 }
 
-// Lasting returns the part of a worker's score that does not change from one moment to
+// StableScore returns the part of a worker's score that does not change from one moment to
 // the next: free capacity and disk type. I/O load and latency are left out, because the
 // writes that a worker gets raise both.
-func Lasting(t model.Tier, preference string, w *Worker, by Weights) float64 {
+func StableScore(t model.Tier, preference string, w *Worker, by Weights) float64 {
 	terms, _ := Score(t, preference, w, by)
 	return by.Free*terms.Free + by.Disk*terms.Disk
 }
@@ -199,18 +199,18 @@ type Request struct {
 	Preference string // of disk, from the tier's row; empty: the tier's own
 	// First must be the first member, whatever its score; empty: the best worker is.
 	First string
-	// Beside are nodes that hold a copy already and keep it. New copies go to other hosts, and away from their racks
+	// Existing are nodes that hold a copy already and keep it. New copies go to other hosts, and away from their racks
 	// and datacenters where that is possible.
-	Beside []string
+	Existing []string
 }
 
 // Pick judges every worker and chooses members, the best first. There may be fewer than were asked for; the caller
 // checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower node id, so
 // the same input gives the same choice.
-func Pick(req Request, workers []Worker, by Weights) (members []string, judged []Judgement) {
-	byNode, judged := judge(req, workers, by)
+func Pick(req Request, workers []Worker, by Weights) (members []string, judged []Evaluation) {
+	byNode, judged := evaluate(req, workers, by)
 	d := newDomains()
-	for _, node := range req.Beside {
+	for _, node := range req.Existing {
 		if w := byNode[node]; w != nil {
 			d.use(w)
 		}
@@ -225,8 +225,8 @@ func Pick(req Request, workers []Worker, by Weights) (members []string, judged [
 
 // Explain judges every worker for a write that goes to an open volume on members. Volumes
 // stay where they are for small differences, so others may score higher.
-func Explain(req Request, members []string, workers []Worker, by Weights) []Judgement {
-	byNode, judged := judge(req, workers, by)
+func Explain(req Request, members []string, workers []Worker, by Weights) []Evaluation {
+	byNode, judged := evaluate(req, workers, by)
 	d := newDomains()
 	for _, node := range members {
 		if w := byNode[node]; w != nil {
@@ -237,8 +237,8 @@ func Explain(req Request, members []string, workers []Worker, by Weights) []Judg
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
-// judge scores the workers, the best first, and applies refuse to each.
-func judge(req Request, workers []Worker, by Weights) (byNode map[string]*Worker, judged []Judgement) {
+// evaluate scores the workers, the best first, and applies refuse to each.
+func evaluate(req Request, workers []Worker, by Weights) (byNode map[string]*Worker, judged []Evaluation) {
 	byNode = make(map[string]*Worker, len(workers))
 	for i := range workers {
 		w := &workers[i]
@@ -246,7 +246,7 @@ func judge(req Request, workers []Worker, by Weights) (byNode map[string]*Worker
 			continue // not even listed as refused
 		}
 		byNode[w.Node] = w
-		j := Judgement{Node: w.Node, Open: w.Open}
+		j := Evaluation{Node: w.Node, Open: w.Open}
 		j.Terms, j.Score = Score(req.Tier, req.Preference, w, by)
 		j.Refusal, j.Detail = refuse(w, req.Bytes)
 		judged = append(judged, j)
@@ -256,7 +256,9 @@ func judge(req Request, workers []Worker, by Weights) (byNode map[string]*Worker
 }
 
 // mark records which workers were chosen, which share a host with them, and why higher scores were passed over.
-func mark(judged []Judgement, members []string, byNode map[string]*Worker, d *domains, passedOver string) []Judgement {
+func mark(
+	judged []Evaluation, members []string, byNode map[string]*Worker, d *domains, passedOver string,
+) []Evaluation {
 	lowest := math.Inf(1)
 	for _, j := range judged {
 		if slices.Contains(members, j.Node) {
@@ -274,18 +276,18 @@ func mark(judged []Judgement, members []string, byNode map[string]*Worker, d *do
 			j.Detail = passedOver
 		}
 	}
-	slices.SortStableFunc(judged, func(a, b Judgement) int {
+	slices.SortStableFunc(judged, func(a, b Evaluation) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), order(a, b))
 	})
 	return judged
 }
 
-func order(a, b Judgement) int {
+func order(a, b Evaluation) int {
 	return cmp.Or(cmp.Compare(b.Score, a.Score), strings.Compare(a.Node, b.Node))
 }
 
 // rank groups judgements: chosen in their order, then eligible, then refused.
-func rank(j Judgement) int {
+func rank(j Evaluation) int {
 	switch {
 	case j.Chosen > 0:
 		return j.Chosen
@@ -298,9 +300,9 @@ func rank(j Judgement) int {
 // choose adds workers to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
 // a new rack, then a new host. Within that group it takes the best score, or a similar score with fewer open volumes.
 // It returns nothing if req.First cannot be chosen.
-func choose(req Request, members []string, judged []Judgement, byNode map[string]*Worker, d *domains) []string {
+func choose(req Request, members []string, judged []Evaluation, byNode map[string]*Worker, d *domains) []string {
 	for len(members) < req.Copies {
-		var best, next *Judgement // judged has the highest scores first
+		var best, next *Evaluation // judged has the highest scores first
 		level := 0
 		for i := range judged {
 			j := &judged[i]
@@ -309,7 +311,7 @@ func choose(req Request, members []string, judged []Judgement, byNode map[string
 				len(members) == 0 && req.First != "" && j.Node != req.First {
 				continue
 			}
-			switch l := d.brings(w); {
+			switch l := d.diversityGain(w); {
 			case best == nil || l > level:
 				best, next, level = j, j, l
 			case l == level && j.Open < next.Open && best.Score-j.Score <= SimilarScore:
@@ -355,8 +357,8 @@ func hostOf(w *Worker) string {
 
 func (d *domains) sameHost(w *Worker) bool { return d.hosts[hostOf(w)] }
 
-// brings is 2 for a new datacenter, 1 for a new rack, 0 for neither.
-func (d *domains) brings(w *Worker) int {
+// diversityGain is 2 for a new datacenter, 1 for a new rack, 0 for neither.
+func (d *domains) diversityGain(w *Worker) int {
 	switch {
 	case !d.dcs[w.DC]:
 		return 2

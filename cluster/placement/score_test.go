@@ -85,7 +85,7 @@ func TestPick_SpreadsOverDatacentersThenRacksThenHosts(t *testing.T) {
 		members, _ := placement.Pick(placement.Request{Tier: 1, Copies: copies}, workers, placement.DefaultWeights())
 		assert.ElementsMatch(t, want, members)
 	}
-	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 1, Beside: []string{"a"}}, workers,
+	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 1, Existing: []string{"a"}}, workers,
 		placement.DefaultWeights())
 	assert.Equal(t, []string{"d"}, members, "a further copy goes away from those that stay")
 
@@ -158,9 +158,9 @@ func TestLasting_LeavesOutWhatChangesWithEveryWrite(t *testing.T) {
 	by := placement.DefaultWeights()
 	idle := worker("a")
 	busy := worker("a", func(w *placement.Worker) { w.IOLoad, w.Latency, w.Open = 1, time.Second, 7 })
-	assert.InDelta(t, 0.4*0.5+0.3*0.9, placement.Lasting(model.TierCritical, "", &idle, by), 1e-9)
-	assert.InDelta(t, placement.Lasting(model.TierCritical, "", &idle, by),
-		placement.Lasting(model.TierCritical, "", &busy, by), 1e-9)
+	assert.InDelta(t, 0.4*0.5+0.3*0.9, placement.StableScore(model.TierCritical, "", &idle, by), 1e-9)
+	assert.InDelta(t, placement.StableScore(model.TierCritical, "", &idle, by),
+		placement.StableScore(model.TierCritical, "", &busy, by), 1e-9)
 }
 
 func TestPick_AnSSDIsPreferredToAHardDiskHoweverManyVolumesAreOpen(t *testing.T) {

@@ -28,8 +28,8 @@ type Account struct {
 	UsedBytes  int64
 }
 
-// Ask is a request to reserve space for a write.
-type Ask struct {
+// Request is a request to reserve space for a write.
+type Request struct {
 	Key       Key
 	Tenant    string
 	MoreBytes int64  // total growth of the usage; may be 0 or negative
@@ -44,9 +44,9 @@ type Ledger struct {
 }
 
 type hold struct {
-	tenant string
-	bytes  int64
-	heard  time.Time
+	tenant     string
+	bytes      int64
+	lastActive time.Time
 }
 
 type staged struct {
@@ -69,34 +69,34 @@ func (l *Ledger) Inherit(upload uint64, tenant string, bytes int64) {
 
 // Reserve replaces a write's hold with one for its total size, and reports whether there is a hold now. The refusal is
 // quota_exceeded with all figures, or overloaded; a write that was refused has no hold.
-func (l *Ledger) Reserve(a Account, ask Ask, now time.Time) (held bool, refusal error) {
-	if ask.Upload != 0 {
-		l.forget(ask.Upload)
+func (l *Ledger) Reserve(a Account, req Request, now time.Time) (held bool, refusal error) {
+	if req.Upload != 0 {
+		l.forget(req.Upload)
 	}
-	l.Release(ask.Key)
-	if !a.Limited || ask.MoreBytes <= 0 {
+	l.Release(req.Key)
+	if !a.Limited || req.MoreBytes <= 0 {
 		return false, nil
 	}
-	reserved := l.reserved[ask.Tenant]
-	if a.UsedBytes+reserved > a.LimitBytes-ask.MoreBytes {
-		return false, refuse(a, ask, reserved)
+	reserved := l.reserved[req.Tenant]
+	if a.UsedBytes+reserved > a.LimitBytes-req.MoreBytes {
+		return false, refuse(a, req, reserved)
 	}
 	if len(l.holds) >= MaxHolds {
 		return false, model.Errorf(model.CodeOverloaded, "reserve",
 			"%d writes of tenants with limits are under way; try again", len(l.holds))
 	}
-	l.holds[ask.Key] = hold{tenant: ask.Tenant, bytes: ask.MoreBytes, heard: now}
-	l.add(ask.Tenant, ask.MoreBytes)
+	l.holds[req.Key] = hold{tenant: req.Tenant, bytes: req.MoreBytes, lastActive: now}
+	l.add(req.Tenant, req.MoreBytes)
 	return true, nil
 }
 
-func refuse(a Account, ask Ask, reserved int64) error {
+func refuse(a Account, req Request, reserved int64) error {
 	return model.Errorf(model.CodeQuotaExceeded, "reserve",
 		"tenant %s uses %d of %d bytes, %d more are reserved for writes under way, and this one asks for %d; "+
 			"delete files (and their old versions) or have the limit raised",
-		ask.Tenant, a.UsedBytes, a.LimitBytes, reserved, ask.MoreBytes).
-		With("tenant", ask.Tenant).With("limit_bytes", decimal(a.LimitBytes)).With("used_bytes", decimal(a.UsedBytes)).
-		With("reserved_bytes", decimal(reserved)).With("asked_bytes", decimal(ask.MoreBytes))
+		req.Tenant, a.UsedBytes, a.LimitBytes, reserved, req.MoreBytes).
+		With("tenant", req.Tenant).With("limit_bytes", decimal(a.LimitBytes)).With("used_bytes", decimal(a.UsedBytes)).
+		With("reserved_bytes", decimal(reserved)).With("asked_bytes", decimal(req.MoreBytes))
 }
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
@@ -110,8 +110,8 @@ func (l *Ledger) Release(key Key) {
 	}
 }
 
-// Settled notes that an upload of the log was committed or given up.
-func (l *Ledger) Settled(upload uint64) { l.forget(upload) }
+// UploadEnded notes that an upload of the log was committed or given up.
+func (l *Ledger) UploadEnded(upload uint64) { l.forget(upload) }
 
 func (l *Ledger) forget(upload uint64) {
 	if s, ok := l.uploads[upload]; ok {
@@ -131,7 +131,7 @@ func (l *Ledger) Reserved(tenant string) int64 { return l.reserved[tenant] }
 
 // Expire ends the holds whose lease has run out.
 func (l *Ledger) Expire(now time.Time) (ended int) {
-	return l.drop(func(_ Key, h hold) bool { return now.Sub(h.heard) >= Lease })
+	return l.drop(func(_ Key, h hold) bool { return now.Sub(h.lastActive) >= Lease })
 }
 
 // SessionGone ends the holds of a session that has ended.

@@ -20,12 +20,12 @@ func account(limit, used int64) quota.Account {
 	return quota.Account{Limited: true, LimitBytes: limit, UsedBytes: used}
 }
 
-func ask(write uint64, more int64) quota.Ask {
-	return quota.Ask{Key: quota.Key{Session: 1, Write: write}, Tenant: "a", MoreBytes: more}
+func ask(write uint64, more int64) quota.Request {
+	return quota.Request{Key: quota.Key{Session: 1, Write: write}, Tenant: "a", MoreBytes: more}
 }
 
 // reserve is Reserve where the answer must be as told.
-func reserve(t *testing.T, l *quota.Ledger, a quota.Account, q quota.Ask, fits bool) {
+func reserve(t *testing.T, l *quota.Ledger, a quota.Account, q quota.Request, fits bool) {
 	t.Helper()
 	held, err := l.Reserve(a, q, t0)
 	if fits {
@@ -99,10 +99,10 @@ func TestInherit_AnUploadOfAnEarlierMasterCountsOnceWhenItGoesOn(t *testing.T) {
 	goesOn.Upload = 7
 	reserve(t, l, account(100, 0), goesOn, true) // its own 50 and 10 more, not 110
 	assert.EqualValues(t, 80, l.Reserved("a"))
-	l.Settled(7)
+	l.UploadEnded(7)
 	assert.EqualValues(t, 80, l.Reserved("a"), "its hold is the write's by now")
-	l.Settled(8)
-	l.Settled(8)
+	l.UploadEnded(8)
+	l.UploadEnded(8)
 	assert.EqualValues(t, 60, l.Reserved("a"))
 	assert.Empty(t, l.Uploads())
 }
@@ -110,7 +110,7 @@ func TestInherit_AnUploadOfAnEarlierMasterCountsOnceWhenItGoesOn(t *testing.T) {
 func TestLedger_HoldsEndWithTheirSessionOrTheirLease(t *testing.T) {
 	l := quota.NewLedger()
 	for session := range uint64(3) {
-		_, err := l.Reserve(account(100, 0), quota.Ask{
+		_, err := l.Reserve(account(100, 0), quota.Request{
 			Key: quota.Key{Session: session, Write: 1}, Tenant: "a", MoreBytes: 10,
 		}, t0)
 		require.NoError(t, err)
@@ -120,7 +120,7 @@ func TestLedger_HoldsEndWithTheirSessionOrTheirLease(t *testing.T) {
 	assert.Equal(t, 0, l.SessionGone(1))
 	assert.EqualValues(t, 20, l.Reserved("a"))
 
-	_, err := l.Reserve(account(100, 0), quota.Ask{
+	_, err := l.Reserve(account(100, 0), quota.Request{
 		Key: quota.Key{Session: 2, Write: 1}, Tenant: "a", MoreBytes: 10,
 	}, t0.Add(time.Minute))
 	require.NoError(t, err)
@@ -191,7 +191,7 @@ func TestInherit_WhatIsReadTwiceFromTheCatalogCountsOnce(t *testing.T) {
 	l.Inherit(7, "a", 50)
 	l.Inherit(7, "a", 60) // it has staged more since the first look
 	assert.EqualValues(t, 60, l.Reserved("a"))
-	l.Settled(7)
-	l.Settled(7)
+	l.UploadEnded(7)
+	l.UploadEnded(7)
 	assert.Zero(t, l.Reserved("a"))
 }

@@ -100,7 +100,7 @@ func (p *planner) add(v *volume) {
 		v.added = node
 		p.reserve(node)
 		p.free[node] -= float64(v.row.SealedEnd)
-		s := v.step(AddMember, node, r.key, r.cause+": "+decision)
+		s := v.step(AddReplica, node, r.key, r.cause+": "+decision)
 		s.From = sources[0]
 		p.emit(&p.adds, s)
 		return
@@ -113,7 +113,7 @@ func (p *planner) add(v *volume) {
 func (p *planner) choose(v *volume, beside []string, allowed func(*Worker) bool) (node, decision, blocked string) {
 	all := p.candidates(allowed)
 	req := placement.Request{
-		Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Beside: beside,
+		Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: beside,
 		Preference: tier.Preference(p.in.Tiers, v.tier),
 	}
 	best, judged := placement.Pick(req, all, p.in.Weights)
@@ -146,7 +146,7 @@ func (p *planner) candidates(allowed func(*Worker) bool) []placement.Worker {
 		taken := float64(w.Free) - p.free[node]
 		c.Writable = uint64(max(0, float64(w.Writable)-max(0, taken)))
 		c.Free = uint64(max(0, p.free[node]))
-		c.Open += p.coming[node] // copies that no report counts yet
+		c.Open += p.incoming[node] // copies that no report counts yet
 		if allowed != nil && !allowed(w) {
 			c.Suspect = "a copy there would not help"
 		}

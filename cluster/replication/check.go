@@ -13,15 +13,15 @@ type uncheckedRemoval struct {
 	job    JobKey
 }
 
-// hasSoundCopy reports whether one of the remaining copies was read or written a moment ago. The row may be out of
+// hasVerifiedCopy reports whether one of the remaining copies was read or written a moment ago. The row may be out of
 // date, because a disk does not report when it goes bad: the copy to give up could be the last good one. An unfinished
 // copy of a job can always go, because all its content came from other copies.
-func (p *planner) hasSoundCopy(v *volume, m *messages.VolumeMember) bool {
+func (p *planner) hasVerifiedCopy(v *volume, m *messages.VolumeMember) bool {
 	if m.Job != 0 && !m.Verified && !m.Damaged {
 		return true
 	}
 	for _, node := range v.sources(m.Node) {
-		if p.in.Sound[Copy{v.row.Id, node}] {
+		if p.in.JustVerified[Copy{v.row.Id, node}] {
 			return true
 		}
 	}

@@ -14,14 +14,14 @@ func (p *planner) debt() (tiers [3]TierDebt) {
 			d.Open++
 			if row.CommittedEnd > 0 {
 				v := p.classify(row) // copies of an open volume cannot be checked, so all of them count
-				d.owe(v, len(v.good)+len(v.pending), row.CommittedEnd)
+				d.addDebt(v, len(v.good)+len(v.pending), row.CommittedEnd)
 			}
 		case messages.VolumeState_RETIRING:
 			d.Retiring++
 		default:
 			d.Sealed++
 		}
-		stands := StandingOf(row, p.stateOf)
+		stands := AvailabilityOf(row, p.stateOf)
 		if stands.Lost {
 			d.Lost++
 		}
@@ -30,7 +30,7 @@ func (p *planner) debt() (tiers [3]TierDebt) {
 		}
 	}
 	for _, v := range p.volumes {
-		tiers[tierIndex(v.row)].owe(v, len(v.good), v.row.SealedEnd)
+		tiers[tierIndex(v.row)].addDebt(v, len(v.good), v.row.SealedEnd)
 	}
 	return tiers
 }
@@ -51,7 +51,7 @@ func tierIndex(row *messages.VolumeRow) int {
 	return int(model.TierCritical) - 1
 }
 
-func (d *TierDebt) owe(v *volume, have int, length uint64) {
+func (d *TierDebt) addDebt(v *volume, have int, length uint64) {
 	if have < v.target {
 		d.Degraded++
 		d.DebtBytes += uint64(v.target-have) * length

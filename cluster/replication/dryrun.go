@@ -28,7 +28,7 @@ func DryRun(in Input, kind messages.JobKind, subject string) (moves []Move, byte
 	}
 	out := plan(in, maxDryMoves)
 	for _, s := range out.Steps {
-		if s.Kind != AddMember || s.Job != key {
+		if s.Kind != AddReplica || s.Job != key {
 			continue
 		}
 		from := s.From

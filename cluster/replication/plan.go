@@ -23,7 +23,7 @@ func plan(in Input, ahead int) Output {
 	p.rebalance()
 	p.openOnDraining()
 	p.openToAdapt()
-	for _, d := range p.doubts {
+	for _, d := range p.uncheckedRemovals {
 		p.check(d)
 	}
 	out := Output{Moves: p.moves, Tiers: p.debt()}
@@ -40,21 +40,21 @@ type planner struct {
 	hosts   int                // of the workers that can hold copies
 	free    map[string]float64 // free bytes of each worker when all copies under way and planned are done
 	jobs    jobs
-	// coming counts the copies that each worker receives, and total all of them. Both include copies that wait for
+	// incoming counts the copies that each worker receives, and total all of them. Both include copies that wait for
 	// their turn.
-	coming                 map[string]int
+	incoming               map[string]int
 	total                  int
 	ahead                  int // how many moves of a rebalance are planned ahead
 	settles, removes, adds []Step
 	checks                 []Step
-	doubts                 []uncheckedRemoval
+	uncheckedRemovals      []uncheckedRemoval
 	moves                  []Move
 }
 
 func newPlanner(in Input) *planner {
 	p := &planner{
 		in: in, workers: make(map[string]*Worker, len(in.Workers)), free: make(map[string]float64),
-		coming: make(map[string]int),
+		incoming: make(map[string]int),
 	}
 	p.jobs = newJobs(in.Jobs)
 	hosts := make(map[string]bool)
@@ -70,7 +70,7 @@ func newPlanner(in Input) *planner {
 	p.hosts = len(hosts)
 	for c, on := range in.Settling { // sums: the order does not matter
 		if w := p.workers[c.Node]; on && w != nil && present(w.State) { // a worker that is away receives nothing
-			p.coming[c.Node]++
+			p.incoming[c.Node]++
 			p.total++
 		}
 	}
@@ -88,11 +88,11 @@ func canHold(w *Worker) bool { return present(w.State) && !w.Draining }
 
 // room reports whether a worker may receive another copy now.
 func (p *planner) room(node string) bool {
-	return (p.in.PerWorker <= 0 || p.coming[node] < p.in.PerWorker) && (p.in.Total <= 0 || p.total < p.in.Total)
+	return (p.in.PerWorker <= 0 || p.incoming[node] < p.in.PerWorker) && (p.in.Total <= 0 || p.total < p.in.Total)
 }
 
 func (p *planner) reserve(node string) {
-	p.coming[node]++
+	p.incoming[node]++
 	p.total++
 }
 

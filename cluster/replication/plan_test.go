@@ -33,7 +33,7 @@ type story struct {
 	done    []uint64
 }
 
-func tell(t *testing.T, stories []story) {
+func runStories(t *testing.T, stories []story) {
 	for _, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
 			given := input(s.workers, s.rows...)
@@ -70,7 +70,7 @@ func abcd(change ...func(*replication.Worker)) (list []replication.Worker) {
 func TestPlan_RepairsWhatAnUnreachableWorkerHeld(t *testing.T) {
 	dead := abcd(in(unreachable))
 	job := jobsOf(running(90, repair, "a"))
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "all is well", workers: abcd(), rows: rows(volume(1, "a b"))},
 		{name: "a degraded worker may be back in a moment", workers: abcd(in(degraded)), rows: rows(volume(1, "a b"))},
 		{name: "first the job", workers: dead, rows: rows(volume(1, "a b")), views: []string{"REPAIR a"}},
@@ -125,7 +125,7 @@ func TestPlan_RepairsWhatAnUnreachableWorkerHeld(t *testing.T) {
 
 func TestPlan_RepairsWhatIsDamagedOrBehind(t *testing.T) {
 	job := jobsOf(running(90, repair, "a"))
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "a member that was away when its volume was sealed needs no job", workers: abcd(),
 			rows: rows(volume(1, "a? b")), steps: []string{"settle 1 a"}},
 		{name: "and does not mind the brake", workers: abcd(), rows: rows(volume(1, "a? b")), change: braked,
@@ -158,7 +158,7 @@ func TestPlan_RepairsWhatIsDamagedOrBehind(t *testing.T) {
 func TestPlan_EvacuatesWorkersThatWereGivenUp(t *testing.T) {
 	gone := abcd(in(decommissioned))
 	job := jobsOf(running(90, evacuation, "a"))
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "a copy is added", workers: gone, rows: rows(volume(1, "a b")), jobs: job,
 			steps: []string{"add 1 c for EVACUATION a"}, views: []string{"EVACUATION a"}},
 		{name: "the old one stays until the new one is verified", workers: gone,
@@ -180,7 +180,7 @@ func TestPlan_DrainsOnRequest(t *testing.T) {
 	leaving := abcd(drained)
 	job := jobsOf(running(90, drain, "a"))
 	open := volume(2, "a b", func(r *messages.VolumeRow) { r.State = messages.VolumeState_OPEN })
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "the mark asks for the job", workers: leaving, rows: rows(volume(1, "a b")), views: []string{"DRAIN a"}},
 		{name: "also where an earlier one was cancelled", workers: leaving, rows: rows(volume(1, "a b")),
 			jobs: jobsOf(jobIn(80, drain, "a", messages.JobState_CANCELLED)), views: []string{"DRAIN a"}},
@@ -231,7 +231,7 @@ func TestPlan_ReadsACopyThatStaysBeforeAnotherGoes(t *testing.T) {
 		}
 	}
 	read := []string{"check 1 c for DRAIN a"}
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "one of them", workers: leaving, rows: rows(volume(1, "a b c")), jobs: job, steps: read,
 			views: []string{"DRAIN a"}},
 		{name: "once", workers: leaving, rows: rows(volume(1, "a b c")), jobs: job, views: []string{"DRAIN a"},
@@ -282,7 +282,7 @@ func TestPlan_FollowsTheCopiesThatATierWants(t *testing.T) {
 	}
 	job := jobsOf(&messages.JobRow{Id: 90, Kind: adapt, Tier: 2, State: messages.JobState_RUNNING})
 	open := func(r *messages.VolumeRow) { r.State = messages.VolumeState_OPEN }
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "more: the job", workers: abcd(), rows: rows(volume(1, "a b")), change: row(3),
 			views: []string{"ADAPT tier 2"}},
 		{name: "more", workers: abcd(), rows: rows(volume(1, "a b")), jobs: job, change: row(3),
@@ -333,7 +333,7 @@ func TestPlan_JobsThatWereCancelledStayCancelledUntilSomethingChanges(t *testing
 	since := func(index uint64) func(*replication.Worker) {
 		return func(w *replication.Worker) { in(unreachable)(w); w.ChangedAt = index }
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "cancelled: nothing", workers: abcd(since(80)), rows: rows(volume(1, "a b")), jobs: jobsOf(cancelled)},
 		{name: "the worker came back and went again", workers: abcd(since(95)), rows: rows(volume(1, "a b")),
 			jobs: jobsOf(cancelled), views: []string{"REPAIR a"}},
@@ -391,7 +391,7 @@ func TestPlan_TellsHowMuchIsLeftOfAJob(t *testing.T) {
 	given := input(abcd(drained), volume(1, "a b"), volume(2, "a b c?", by("c", 90)), volume(3, "a b c"))
 	given.Jobs = jobsOf(running(90, drain, "a"))
 	given.Failed = map[replication.Copy]string{{Volume: 2, Node: "c"}: "disk error"}
-	given.Sound = map[replication.Copy]bool{{Volume: 3, Node: "c"}: true}
+	given.JustVerified = map[replication.Copy]bool{{Volume: 3, Node: "c"}: true}
 	out := replication.Plan(given)
 	require.Len(t, out.Jobs, 1)
 	view := out.Jobs[0]

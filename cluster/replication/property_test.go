@@ -17,21 +17,21 @@ import (
 // world is a small cluster that applies what is planned, as the log and the workers
 // would, in any order and not all of it.
 type world struct {
-	t       *testing.T
-	r       *rand.Rand
-	workers []replication.Worker
-	rows    []*messages.VolumeRow
-	jobs    []*messages.JobRow
-	tiers   []*messages.TierRow
-	index   uint64
-	brake   bool
-	calmed  bool
-	failed  map[replication.Copy]string
-	rotten  map[replication.Copy]bool // verified in the row, and bad on the disk
-	sound   map[replication.Copy]bool
-	healed  int
-	planned replication.Output
-	told    []replication.Worker // by the newest heartbeats; nil: all tell at once what changes
+	t        *testing.T
+	r        *rand.Rand
+	workers  []replication.Worker
+	rows     []*messages.VolumeRow
+	jobs     []*messages.JobRow
+	tiers    []*messages.TierRow
+	index    uint64
+	brake    bool
+	calmed   bool
+	failed   map[replication.Copy]string
+	rotten   map[replication.Copy]bool // verified in the row, and bad on the disk
+	sound    map[replication.Copy]bool
+	healed   int
+	planned  replication.Output
+	reported []replication.Worker // by the newest heartbeats; nil: all tell at once what changes
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -72,19 +72,19 @@ func (w *world) here(node string) bool {
 
 func (w *world) input() replication.Input {
 	i := input(w.workers, w.rows...)
-	if w.told != nil {
+	if w.reported != nil {
 		i.Workers = slices.Clone(w.workers)
-		for n := range w.told {
+		for n := range w.reported {
 			if w.r.IntN(4) == 0 {
-				w.told[n] = w.workers[n]
+				w.reported[n] = w.workers[n]
 			}
-			i.Workers[n].Outdated = w.told[n].Free != w.workers[n].Free
-			i.Workers[n].Free = w.told[n].Free
+			i.Workers[n].Outdated = w.reported[n].Free != w.workers[n].Free
+			i.Workers[n].Free = w.reported[n].Free
 		}
 	}
 	i.Jobs, i.Tiers, i.PerWorker, i.Total = w.jobs, w.tiers, 2, 4
-	i.Brake, i.Failed, i.Sound = w.brake, w.failed, w.sound
-	if w.told != nil {
+	i.Brake, i.Failed, i.JustVerified = w.brake, w.failed, w.sound
+	if w.reported != nil {
 		i.Settings = &messages.Settings{RebalanceSpread: 0.01}
 	}
 	return i
@@ -112,7 +112,7 @@ func (w *world) round(all bool) bool {
 	copies, total := map[string]int{}, 0
 	for _, s := range out.Steps {
 		w.requireAllowed(s)
-		if s.Kind != replication.RemoveMember {
+		if s.Kind != replication.RemoveReplica {
 			copies[s.Node]++
 			total++
 			require.LessOrEqual(w.t, copies[s.Node], 2, "%v", out.Steps)
@@ -147,7 +147,7 @@ func (w *world) apply(s replication.Step) {
 	at := slices.IndexFunc(row.Members, func(m *member) bool { return m.Node == s.Node })
 	disk := w.worker(s.Node)
 	switch s.Kind {
-	case replication.AddMember:
+	case replication.AddReplica:
 		require.Equal(w.t, -1, at, "%v", s)
 		require.Equal(w.t, healthy, disk.State, "%v", s)
 		require.False(w.t, disk.Draining, "%v", s)
@@ -174,7 +174,7 @@ func (w *world) apply(s replication.Step) {
 		}
 	case replication.Check:
 		w.check(row, row.Members[at], s)
-	case replication.RemoveMember:
+	case replication.RemoveReplica:
 		w.remove(row, at, s)
 	}
 }
@@ -322,14 +322,14 @@ func TestPlan_ARebalanceEndsAndBringsTheDisksCloser(t *testing.T) {
 		w.settles(t)
 		before := w.spread()
 		if seed%2 == 1 { // what the disks have left is known later than where the copies are
-			w.told = slices.Clone(w.workers)
+			w.reported = slices.Clone(w.workers)
 		}
 		w.jobs = append(w.jobs, running(w.next(), rebalance, ""))
 		id, moves := w.index, 0
 		for range 2000 {
 			w.round(w.r.IntN(2) == 0)
 			for _, s := range w.planned.Steps {
-				if s.Kind == replication.AddMember {
+				if s.Kind == replication.AddReplica {
 					moves++
 				}
 			}

@@ -95,7 +95,7 @@ func (p *planner) rebalance() {
 		}
 		p.reserve(m.to)
 		m.v.added = m.to
-		s := m.v.step(AddMember, m.to, rebalanceKey, m.why)
+		s := m.v.step(AddReplica, m.to, rebalanceKey, m.why)
 		s.From = m.from
 		p.emit(&p.adds, s)
 	}

@@ -48,7 +48,7 @@ func TestPlan_AMoveEndsWithTheCopyOnTheFullWorker(t *testing.T) {
 	i := fullAndEmpty()
 	job := jobsOf(running(90, rebalance, ""))
 	i.Rows = i.Rows[:1]
-	tell(t, []story{
+	runStories(t, []story{
 		{name: "the new copy is made", workers: i.Workers, rows: rows(volume(1, "a b c?", by("c", 90))), jobs: job,
 			steps: []string{"settle 1 c for REBALANCE"}, views: []string{"REBALANCE"}},
 		{name: "the old one goes", workers: i.Workers, rows: rows(volume(1, "a b c", by("c", 90))), jobs: job,

@@ -106,12 +106,12 @@ func running(id uint64, k kind, subject string) *messages.JobRow {
 	return jobIn(id, k, subject, messages.JobState_RUNNING)
 }
 
-// hasSoundCopy says which copies of volume 1 were just read.
+// hasVerifiedCopy says which copies of volume 1 were just read.
 func sound(nodes ...string) func(*replication.Input) {
 	return func(i *replication.Input) {
-		i.Sound = make(map[replication.Copy]bool)
+		i.JustVerified = make(map[replication.Copy]bool)
 		for _, node := range nodes {
-			i.Sound[replication.Copy{Volume: 1, Node: node}] = true
+			i.JustVerified[replication.Copy{Volume: 1, Node: node}] = true
 		}
 	}
 }

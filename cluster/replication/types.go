@@ -40,8 +40,8 @@ type Input struct {
 	// reason; this plan does not try them again.
 	Settling map[Copy]bool
 	Failed   map[Copy]string
-	// Sound has the copies that were read or written completely a moment ago and are equal to the sealed volume.
-	Sound map[Copy]bool
+	// JustVerified has the copies that were read or written completely a moment ago and are equal to the sealed volume.
+	JustVerified map[Copy]bool
 	// PerWorker limits the copies that one worker receives at once, and Total those of all workers; 0 means no limit.
 	PerWorker, Total int
 }
@@ -51,20 +51,20 @@ type Kind uint8
 
 // The kinds of Step.
 const (
-	AddMember    Kind = iota + 1 // log ChangeMembers with Node added
-	Settle                       // order the worker to make its copy equal to the volume's row, then log VerifyMember
-	RemoveMember                 // log ChangeMembers with Node removed
-	Check                        // order the worker to read its verified copy, because another one is to be given up
+	AddReplica    Kind = iota + 1 // log ChangeMembers with Node added
+	Settle                        // order the worker to make its copy equal to the volume's row, then log VerifyMember
+	RemoveReplica                 // log ChangeMembers with Node removed
+	Check                         // order the worker to read its verified copy, because another one is to be given up
 )
 
 // String returns the kind for logs.
 func (k Kind) String() string {
 	switch k {
-	case AddMember:
+	case AddReplica:
 		return "add member"
 	case Settle:
 		return "settle"
-	case RemoveMember:
+	case RemoveReplica:
 		return "remove member"
 	case Check:
 		return "check"

@@ -79,9 +79,9 @@ func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*message
 	return behind && source
 }
 
-// Patience is how long a node waits without progress. After a restart of all nodes, a paused repair or a full disk
+// StallTimeout is how long a node waits without progress. After a restart of all nodes, a paused repair or a full disk
 // would otherwise keep them all out of service.
-const Patience = 10 * time.Minute
+const StallTimeout = 10 * time.Minute
 
 // Progress remembers when the lag of a node fell last.
 type Progress struct {
@@ -89,7 +89,7 @@ type Progress struct {
 	at   time.Time
 }
 
-// Stalled records a lag, and reports whether it has not fallen for Patience.
+// Stalled records a lag, and reports whether it has not fallen for StallTimeout.
 func (p *Progress) Stalled(lag Lag, now time.Time) bool {
 	if p.at.IsZero() || lag.Left != 0 && lag.Left < p.left {
 		p.at = now
@@ -97,5 +97,5 @@ func (p *Progress) Stalled(lag Lag, now time.Time) bool {
 	if lag.Left != 0 {
 		p.left = lag.Left
 	}
-	return now.Sub(p.at) >= Patience
+	return now.Sub(p.at) >= StallTimeout
 }

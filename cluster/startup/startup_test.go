@@ -55,9 +55,9 @@ func TestProgress_WaitsAsLongAsTheLagFalls(t *testing.T) {
 	var p Progress
 	now := time.Unix(1, 0)
 	for left := uint64(5); left > 1; left-- {
-		now = now.Add(Patience)
+		now = now.Add(StallTimeout)
 		assert.False(t, p.Stalled(Lag{Left: left}, now))
 	}
-	assert.False(t, p.Stalled(Lag{Reason: "no answer"}, now.Add(Patience/2)))
-	assert.True(t, p.Stalled(Lag{Left: 2}, now.Add(Patience)))
+	assert.False(t, p.Stalled(Lag{Reason: "no answer"}, now.Add(StallTimeout/2)))
+	assert.True(t, p.Stalled(Lag{Left: 2}, now.Add(StallTimeout)))
 }

@@ -8,16 +8,16 @@ import (
 	"tiercel/messages"
 )
 
-// Stand is the progress of a cluster's upgrade.
-type Stand struct {
+// Progress is the progress of a cluster's upgrade.
+type Progress struct {
 	Version uint32   // current cluster version
 	Known   uint32   // the newest that this program and all nodes know
 	Older   []string // nodes that do not know the newest version of this program
 }
 
 // Of returns the progress over all workers that have not left. These include all voters and learners.
-func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) Stand {
-	s := Stand{Version: cluster.GetClusterVersion(), Known: Newest, Older: Older(Newest, nodes, rows)}
+func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) Progress {
+	s := Progress{Version: cluster.GetClusterVersion(), Known: Newest, Older: Older(Newest, nodes, rows)}
 	for s.Known > 1 && len(Older(s.Known, nodes, rows)) > 0 {
 		s.Known--
 	}
@@ -36,7 +36,7 @@ func Older(version uint32, nodes []string, rows []*messages.WorkerRow) (out []st
 }
 
 // Due reports whether the version should be raised to Known now.
-func (s Stand) Due(settings *messages.Settings) bool {
+func (s Progress) Due(settings *messages.Settings) bool {
 	return s.Version != 0 && s.Known > s.Version && !settings.GetHoldVersion()
 }
 
@@ -44,7 +44,7 @@ func (s Stand) Due(settings *messages.Settings) bool {
 const maxNamed = 5
 
 // Notice explains why an upgrade is not complete and what to do, or returns nil.
-func (s Stand) Notice(settings *messages.Settings) *messages.Warning {
+func (s Progress) Notice(settings *messages.Settings) *messages.Warning {
 	switch {
 	case s.Version == 0 || s.Version >= Newest:
 		return nil

@@ -74,13 +74,13 @@ func TestStand_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 		return out
 	}
 	all := Of(cluster, nodes, rows(Newest, Newest, 9))
-	assert.Equal(t, Stand{Version: 1, Known: Newest}, all)
+	assert.Equal(t, Progress{Version: 1, Known: Newest}, all)
 	assert.True(t, all.Due(nil))
 	assert.False(t, all.Due(&messages.Settings{HoldVersion: true}))
 
 	for _, oldest := range []uint64{0, 1} {
 		s := Of(cluster, nodes, rows(Newest, oldest, Newest))
-		assert.Equal(t, Stand{Version: 1, Known: 1, Older: []string{"b"}}, s)
+		assert.Equal(t, Progress{Version: 1, Known: 1, Older: []string{"b"}}, s)
 		assert.False(t, s.Due(nil))
 	}
 	assert.Contains(t, Of(cluster, nodes, rows(1, Newest, 1)).Notice(nil).GetText(), "until a, c runs")

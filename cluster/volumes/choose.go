@@ -28,7 +28,7 @@ func (p *planner) wanted(t model.Tier) int {
 // best returns the workers on which a new volume of a tier would be if nothing but the
 // lasting part of their scores counted, the primary first. It returns no members, with the
 // reason, when there are too few for the tier.
-func (p *planner) best(t model.Tier) (members []string, judged []placement.Judgement, why string) {
+func (p *planner) best(t model.Tier) (members []string, judged []placement.Evaluation, why string) {
 	members, judged = p.pick(t, "", true)
 	if len(members) < p.minCopies(t) && slices.ContainsFunc(p.in.Workers, outOfOrder) {
 		p.useHeadroom[t] = true
@@ -50,7 +50,7 @@ func outOfOrder(w Worker) bool {
 
 // pick chooses workers by score (docs/design.md "Placement"). lead, if not empty, must be the primary. lasting leaves
 // out load, latency and open volumes. Workers in without are not chosen.
-func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...string) ([]string, []placement.Judgement) {
+func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...string) ([]string, []placement.Evaluation) {
 	workers := make([]placement.Worker, 0, len(p.in.Workers))
 	for i := range p.in.Workers {
 		w := p.in.Workers[i].Worker

@@ -52,7 +52,7 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 		assert.Len(t, usable, 1, "%s: it goes on until the next one is open", cause)
 		require.Len(t, of(3, actions), 1, cause)
 		assert.Equal(t, volumes.Create, of(3, actions)[0].Kind)
-		assert.Equal(t, []string{"n-2"}, of(3, actions)[0].Members)
+		assert.Equal(t, []string{"n-2"}, of(3, actions)[0].Replicas)
 
 		next, nextReport := singleton(8, "n-2")
 		in.Rows, in.Workers[1] = append(in.Rows, next), worker("n-2", nextReport)
@@ -73,6 +73,6 @@ func TestPlan_TheTiersRowSaysHowManyCopies(t *testing.T) {
 	})
 	require.NotEmpty(t, of(3, actions))
 	for _, a := range of(3, actions) {
-		assert.Len(t, a.Members, 2)
+		assert.Len(t, a.Replicas, 2)
 	}
 }

@@ -59,12 +59,12 @@ type tierPlan struct {
 func (p *planner) sealSpare(plan *tierPlan) {
 	spare, writes := -p.in.PerTier, make(map[string]bool)
 	for _, o := range plan.stay {
-		if slices.Contains(plan.leaders, o.members[0]) {
+		if slices.Contains(plan.leaders, o.replicas[0]) {
 			spare++
 		}
 	}
 	for _, o := range slices.Clone(plan.stay) {
-		lead := o.members[0]
+		lead := o.replicas[0]
 		if o.usable == nil {
 			continue
 		}
@@ -84,8 +84,8 @@ func (p *planner) sealSpare(plan *tierPlan) {
 func (p *planner) move(t model.Tier, plan *tierPlan) {
 	common := shared(plan.stay)
 	for _, o := range plan.move {
-		cause := p.whyMove(t, o.members, plan.best)
-		if plan.ready && !plan.reserve && cause == CauseHigherScore && len(common) > 0 && !overlap(o.members, common) {
+		cause := p.whyMove(t, o.replicas, plan.best)
+		if plan.ready && !plan.reserve && cause == CauseHigherScore && len(common) > 0 && !overlap(o.replicas, common) {
 			plan.reserve = true
 			if o.usable != nil {
 				o.usable.Reserve = true
@@ -98,7 +98,7 @@ func (p *planner) move(t model.Tier, plan *tierPlan) {
 		case plan.ready:
 			p.seal(o.usable, cause)
 		default:
-			o.usable.MoreComing = cause == CauseMoreCopies
+			o.usable.ReplacementPending = cause == CauseMoreCopies
 			p.usable = append(p.usable, *o.usable)
 		}
 	}
@@ -108,9 +108,9 @@ func (p *planner) move(t model.Tier, plan *tierPlan) {
 func shared(volumes []*open) (nodes []string) {
 	for i, o := range volumes {
 		if i == 0 {
-			nodes = slices.Clone(o.members)
+			nodes = slices.Clone(o.replicas)
 		}
-		nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(o.members, node) })
+		nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(o.replicas, node) })
 	}
 	return nodes
 }
@@ -123,7 +123,7 @@ func overlap(a, b []string) bool {
 func (p *planner) fill(t model.Tier, plan *tierPlan) {
 	n, leads := len(plan.stay), make(map[string]bool)
 	for _, o := range plan.stay {
-		leads[o.members[0]] = true
+		leads[o.replicas[0]] = true
 	}
 	for _, lead := range plan.leaders {
 		if !leads[lead] && n < maxOpen && p.create(t, lead, plan.best) {
@@ -144,7 +144,7 @@ func (p *planner) fill(t model.Tier, plan *tierPlan) {
 // reports whether a volume in stay takes writes already.
 func (p *planner) sort(t model.Tier, best place) (stay, move []*open, ready bool) {
 	for _, o := range p.open[t] {
-		if p.whyMove(t, o.members, best) != "" {
+		if p.whyMove(t, o.replicas, best) != "" {
 			move = append(move, o)
 			continue
 		}
@@ -174,13 +174,13 @@ func (p *planner) whyMove(t model.Tier, members []string, best place) string {
 
 // leaders returns the workers that should be the primary of a volume of a tier. They score about as well as first, the
 // best primary. Slow disks are left out unless first has one, too.
-func (p *planner) leaders(t model.Tier, first string, judged []placement.Judgement) (nodes []string) {
-	least := p.lasting(t, p.byNode[first]) - placement.SimilarScore
+func (p *planner) leaders(t model.Tier, first string, judged []placement.Evaluation) (nodes []string) {
+	least := p.stableScore(t, p.byNode[first]) - placement.SimilarScore
 	for _, j := range judged {
 		if w := p.byNode[j.Node]; w.Slow != "" && p.byNode[first].Slow == "" {
 			continue
 		}
-		if (j.Refusal == "" || j.Refusal == placement.SameHost) && p.lasting(t, p.byNode[j.Node]) >= least {
+		if (j.Refusal == "" || j.Refusal == placement.SameHost) && p.stableScore(t, p.byNode[j.Node]) >= least {
 			nodes = append(nodes, j.Node)
 		}
 	}
@@ -202,17 +202,17 @@ func (p *planner) create(t model.Tier, lead string, best place) bool {
 	return true
 }
 
-func (p *planner) created(t model.Tier, members []string, judged []placement.Judgement) {
+func (p *planner) created(t model.Tier, members []string, judged []placement.Evaluation) {
 	p.hold(members)
 	p.actions = append(p.actions, Action{
-		Kind: Create, Tier: t, Members: members, Cause: placement.Decision(judged, p.wanted(t)),
+		Kind: Create, Tier: t, Replicas: members, Cause: placement.Decision(judged, p.wanted(t)),
 	})
 }
 
 // stay counts volumes that remain open, and adds the writable ones to p.usable.
 func (p *planner) stay(volumes []*open) {
 	for _, o := range volumes {
-		p.hold(o.members)
+		p.hold(o.replicas)
 		if o.usable != nil {
 			p.usable = append(p.usable, *o.usable)
 		}

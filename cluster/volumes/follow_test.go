@@ -79,7 +79,7 @@ func (c *cluster) apply(actions []volumes.Action) {
 			row := &messages.VolumeRow{
 				Id: c.next, Tier: uint32(a.Tier), State: messages.VolumeState_OPEN, Generation: 1,
 			}
-			for _, node := range a.Members {
+			for _, node := range a.Replicas {
 				row.Members = append(row.Members, &messages.VolumeMember{Node: node})
 			}
 			c.rows = append(c.rows, row)
@@ -91,8 +91,8 @@ func (c *cluster) apply(actions []volumes.Action) {
 	}
 }
 
-// settle plans and acts until there is nothing to do.
-func (c *cluster) settle(t *testing.T) {
+// converge plans and acts until there is nothing to do.
+func (c *cluster) converge(t *testing.T) {
 	t.Helper()
 	for range 6 {
 		_, actions := c.plan()
@@ -226,10 +226,10 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCluster(test.before...)
-			c.settle(t)
+			c.converge(t)
 			clear(c.causes)
 			test.change(c)
-			c.settle(t)
+			c.converge(t)
 			assert.Equal(t, test.want, c.on(test.tier))
 			if test.cause == "" {
 				assert.Empty(t, c.causes[test.tier])
@@ -243,10 +243,10 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 func TestPlan_ALicenceBringsTheCopies(t *testing.T) {
 	c := newCluster("a ssd", "b ssd", "c ssd")
 	c.single = map[model.Tier]bool{1: true, 2: true}
-	c.settle(t)
+	c.converge(t)
 	require.Equal(t, []string{"a", "b", "c"}, c.on(1))
 	c.single = nil
-	c.settle(t)
+	c.converge(t)
 	assert.Equal(t, []string{"a b c", "a b c", "a b c"}, c.on(1))
 	assert.Len(t, c.on(2), 3)
 }
@@ -255,7 +255,7 @@ func TestPlan_EveryWorkerLeadsAVolumeOfEachTier(t *testing.T) {
 	c := newCluster()
 	for i := range 20 {
 		c.join(fmt.Sprintf("w%02d ssd", i))
-		c.settle(t)
+		c.converge(t)
 	}
 	for _, tier := range model.Tiers {
 		leads, holds := make(map[string]int), make(map[string]int)
@@ -275,7 +275,7 @@ func TestPlan_EveryWorkerLeadsAVolumeOfEachTier(t *testing.T) {
 	for i := 20; i < 100; i++ {
 		c.join(fmt.Sprintf("w%02d ssd", i))
 	}
-	c.settle(t)
+	c.converge(t)
 	assert.Len(t, c.on(3), 32, "each write looks at all of them, so there is a limit")
 }
 
@@ -283,7 +283,7 @@ func TestPlan_EveryWorkerLeadsAVolumeOfEachTier(t *testing.T) {
 // waits for it.
 func TestPlan_AVolumeMovesWhenTheNextOneTakesWrites(t *testing.T) {
 	c := newCluster("a ssd", "b ssd")
-	c.settle(t)
+	c.converge(t)
 	c.join("c ssd")
 	usable, actions := c.plan()
 	critical := func(usable []volumes.Usable) (out []volumes.Usable) {
@@ -296,7 +296,7 @@ func TestPlan_AVolumeMovesWhenTheNextOneTakesWrites(t *testing.T) {
 	}
 	require.Len(t, critical(usable), 2)
 	for _, u := range critical(usable) {
-		assert.True(t, u.MoreComing, "a write may wait for the third copy")
+		assert.True(t, u.ReplacementPending, "a write may wait for the third copy")
 	}
 	for _, a := range of(1, actions) {
 		assert.Equal(t, volumes.Create, a.Kind)
@@ -305,8 +305,8 @@ func TestPlan_AVolumeMovesWhenTheNextOneTakesWrites(t *testing.T) {
 	usable, actions = c.plan()
 	assert.Len(t, critical(usable), 3)
 	for _, u := range critical(usable) {
-		assert.Len(t, u.Members, 3)
-		assert.False(t, u.MoreComing)
+		assert.Len(t, u.Replicas, 3)
+		assert.False(t, u.ReplacementPending)
 	}
 	require.Len(t, of(1, actions), 2)
 	for _, a := range of(1, actions) {
@@ -327,7 +327,7 @@ func TestPlan_ComesToRestAndStaysThere(t *testing.T) {
 		for i := range n {
 			c.join(random(i))
 		}
-		c.settle(t)
+		c.converge(t)
 		for range 1 + rng.IntN(4) {
 			c.join(random(n))
 			n++
@@ -337,7 +337,7 @@ func TestPlan_ComesToRestAndStaysThere(t *testing.T) {
 				c.workers[i].Slow = "it takes 100ms"
 			}
 		}
-		c.settle(t)
+		c.converge(t)
 		clear(c.causes)
 		for range 20 {
 			for i := range c.workers {
@@ -356,11 +356,11 @@ func TestPlan_ComesToRestAndStaysThere(t *testing.T) {
 			for i := range c.workers {
 				c.workers[i].Free -= written[i]
 			}
-			c.settle(t)
+			c.converge(t)
 			for i := range c.workers {
 				c.workers[i].Free += written[i]
 			}
-			c.settle(t)
+			c.converge(t)
 		}
 		require.Empty(t, c.causes,
 			"seed %d: volumes move to and fro for a few bytes that are written and deleted", seed)

@@ -21,12 +21,12 @@ func TestPlan_NearlyFullDisksTakeOverFromAWorkerThatFails(t *testing.T) {
 		"it is dead":     func(w *volumes.Worker) { w.State, w.Reached = messages.WorkerState_UNREACHABLE, false },
 	} {
 		c := newCluster("a ssd", "b ssd 20%", "c ssd 20%")
-		c.settle(t)
+		c.converge(t)
 		c.change("b", beyondWatermark)
 		c.change("c", beyondWatermark)
-		c.settle(t)
+		c.converge(t)
 		c.change("a", fail)
-		c.settle(t)
+		c.converge(t)
 		for _, tier := range model.Tiers {
 			assert.NotEmpty(t, c.on(tier), "%s: tier %d has no volume", name, tier)
 			assert.NotContains(t, strings.Join(c.on(tier), " "), "a", "%s: tier %d waits for it", name, tier)
@@ -37,12 +37,12 @@ func TestPlan_NearlyFullDisksTakeOverFromAWorkerThatFails(t *testing.T) {
 func TestPlan_NearlyFullDisksGetNoVolumeWithoutNeed(t *testing.T) {
 	c := newCluster("a ssd")
 	c.change("a", beyondWatermark)
-	c.settle(t)
+	c.converge(t)
 	assert.Empty(t, c.rows, "no worker has failed")
 
 	c = newCluster("a ssd", "b ssd", "c ssd", "d ssd")
 	c.change("a", hangs)
 	c.change("b", beyondWatermark)
-	c.settle(t)
+	c.converge(t)
 	assert.Equal(t, []string{"c d", "c d"}, c.on(model.TierCritical), "there is another place")
 }

@@ -32,7 +32,7 @@ func TestPlan_AVolumeOfATierThatIsNotLicensedHasOneCopy(t *testing.T) {
 		require.Empty(t, short)
 		for _, a := range actions {
 			require.Equal(t, volumes.Create, a.Kind)
-			out[a.Tier] = len(a.Members)
+			out[a.Tier] = len(a.Replicas)
 		}
 		return out
 	}
@@ -51,7 +51,7 @@ func TestPlan_AnOpenVolumeKeepsItsCopiesWhenTheLicenceEndsAndGetsMoreWhenOneCome
 		map[model.Tier]bool{1: true, 2: true, 3: true},
 		map[string]*messages.VolumeReport{"n-1": writable(), "n-2": writable(), "n-3": writable()}))
 	require.Len(t, usable, 1)
-	assert.Len(t, usable[0].Members, 3)
+	assert.Len(t, usable[0].Replicas, 3)
 	for _, a := range actions {
 		assert.Equal(t, volumes.Create, a.Kind, "nothing is sealed: %+v", a)
 	}

@@ -15,7 +15,7 @@ import (
 func TestPlan_AVolumeIsNotSealedForOneThatIsStillBeingOpened(t *testing.T) {
 	t.Run("for a better place", func(t *testing.T) {
 		c := newCluster("a ssd", "b ssd")
-		c.settle(t)
+		c.converge(t)
 		c.join("c hdd")
 		_, actions := c.plan()
 		before := c.next
@@ -33,7 +33,7 @@ func TestPlan_AVolumeIsNotSealedForOneThatIsStillBeingOpened(t *testing.T) {
 	})
 	t.Run("as one too many", func(t *testing.T) {
 		c := newCluster("a ssd", "b ssd", "c ssd")
-		c.settle(t)
+		c.converge(t)
 		require.Equal(t, []string{"a", "b", "c"}, c.on(3))
 		again := &messages.VolumeRow{
 			Id: 99, Tier: 3, State: messages.VolumeState_OPEN, Generation: 1,
@@ -59,7 +59,7 @@ func usableOf(t model.Tier, usable []volumes.Usable) (out []volumes.Usable) {
 func TestPlan_ABusyWorkerStillGetsTheVolumesThatSuitItBest(t *testing.T) {
 	c := newCluster("a hdd", "b ssd")
 	c.change("a", func(w *volumes.Worker) { w.IOLoad, w.Latency, w.HasLatency = 1, 1e9, true })
-	c.settle(t)
+	c.converge(t)
 	assert.Equal(t, []string{"a", "a", "b"}, c.on(3))
 	assert.Empty(t, c.causes[3], "no volume is made where it is soon to move")
 }
@@ -69,7 +69,7 @@ func TestPlan_WorkersOnOneHostTakeTurnsAsPrimary(t *testing.T) {
 	for _, node := range []string{"a", "b"} {
 		c.change(node, func(w *volumes.Worker) { w.Host = "one" })
 	}
-	c.settle(t)
+	c.converge(t)
 	leads := make(map[string]bool)
 	for _, row := range c.rows {
 		if row.Tier == 2 {
@@ -82,7 +82,7 @@ func TestPlan_WorkersOnOneHostTakeTurnsAsPrimary(t *testing.T) {
 func TestPlan_ATierThatWantsFewerCopiesKeepsThemWhileAWorkerIsMissing(t *testing.T) {
 	c := newCluster("a ssd", "b ssd", "c ssd")
 	c.tiers = []*messages.TierRow{{Tier: 2, Copies: 3}}
-	c.settle(t)
+	c.converge(t)
 	clear(c.causes)
 	before := []string{"a b c", "a b c", "a b c"}
 	require.Equal(t, before, c.on(2))
@@ -91,7 +91,7 @@ func TestPlan_ATierThatWantsFewerCopiesKeepsThemWhileAWorkerIsMissing(t *testing
 		for _, node := range []string{"b", "c"} {
 			c.change(node, func(w *volumes.Worker) { w.Suspect = why })
 		}
-		c.settle(t)
+		c.converge(t)
 	}
 	suspect("its link broke")
 	assert.Equal(t, before, c.on(2), "one copy would be fewer than the tier asks for")
@@ -101,14 +101,14 @@ func TestPlan_ATierThatWantsFewerCopiesKeepsThemWhileAWorkerIsMissing(t *testing
 
 func TestPlan_AWriteWaitsForMoreCopiesAndForNothingElse(t *testing.T) {
 	c := newCluster("a ssd", "b ssd")
-	c.settle(t)
+	c.converge(t)
 	c.join("c hdd") // a better place for rebuildable data, and a third copy of critical data
 	usable, actions := c.plan()
 	for tier, waits := range map[model.Tier]bool{1: true, 3: false} {
 		require.NotEmpty(t, of(tier, actions), "the volumes of tier %d move", tier)
 		require.NotEmpty(t, usableOf(tier, usable), "tier %d", tier)
 		for _, u := range usableOf(tier, usable) {
-			assert.Equal(t, waits, u.MoreComing, "tier %d", tier)
+			assert.Equal(t, waits, u.ReplacementPending, "tier %d", tier)
 		}
 	}
 }

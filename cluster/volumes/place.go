@@ -9,9 +9,9 @@ import (
 	"tiercel/cluster/tier"
 )
 
-// clearlyHigher is the lead in score (placement.Lasting) that a worker needs for a volume to move to it: a type of disk
-// that suits the tier, or 25 % more free space. It is twice placement.SimilarScore, so that a newly opened volume does
-// not move again soon.
+// clearlyHigher is the lead in score (placement.StableScore) that a worker needs for a volume to move to it: a type of
+// disk that suits the tier, or 25 % more free space. It is twice placement.SimilarScore, so that a newly opened volume
+// does not move again soon.
 const clearlyHigher = 0.10
 
 // Causes of a seal that lets a volume go on elsewhere.
@@ -93,7 +93,7 @@ func (p *planner) placeOf(t model.Tier, members []string) (at place) {
 			}
 		}
 		if w.Known {
-			at.scores = append(at.scores, p.lasting(t, w))
+			at.scores = append(at.scores, p.stableScore(t, w))
 		}
 	}
 	at.copies, at.dcs, at.racks = placement.Spread(workers)
@@ -101,6 +101,6 @@ func (p *planner) placeOf(t model.Tier, members []string) (at place) {
 	return at
 }
 
-func (p *planner) lasting(t model.Tier, w *Worker) float64 {
-	return placement.Lasting(t, tier.Preference(p.in.Tiers, t), &w.Worker, p.in.Weights)
+func (p *planner) stableScore(t model.Tier, w *Worker) float64 {
+	return placement.StableScore(t, tier.Preference(p.in.Tiers, t), &w.Worker, p.in.Weights)
 }

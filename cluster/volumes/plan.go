@@ -14,7 +14,7 @@ type Action struct {
 	Generation uint64   // of the row
 	Start      uint64   // Open: where appends begin
 	Recovered  uint64   // Reopen: intact length of the member
-	Members    []string // Open, Seal: all of the row; Create: the chosen ones
+	Replicas   []string // Open, Seal: all of the row; Create: the chosen ones
 	Reachable  []string // Seal: members that have a copy and can be fenced
 	Cause      string   // Seal, Create
 }
@@ -38,9 +38,9 @@ type Usable struct {
 	Volume, Generation uint64
 	Tier               model.Tier
 	End                uint64
-	Members            []string // the first is the primary
-	// MoreComing: a volume with more copies is being made to take its place.
-	MoreComing bool
+	Replicas           []string // the first is the primary
+	// ReplacementPending: a volume with more copies is being made to take its place.
+	ReplacementPending bool
 	// Reserve: it takes writes only while the others of its tier cannot.
 	Reserve bool
 }
@@ -68,8 +68,8 @@ type Input struct {
 	Weights           placement.Weights
 	// Single has the tiers whose new volumes the licence limits to one copy.
 	Single map[model.Tier]bool
-	// Coming are the members of volumes that are being created at this moment.
-	Coming map[model.Tier][][]string
+	// Pending are the members of volumes that are being created at this moment.
+	Pending map[model.Tier][][]string
 }
 
 // Short says why a tier has no volume and will get none now.
@@ -91,8 +91,8 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 		}
 	}
 	for _, t := range model.Tiers {
-		for _, members := range in.Coming[t] {
-			p.open[t] = append(p.open[t], &open{members: members})
+		for _, members := range in.Pending[t] {
+			p.open[t] = append(p.open[t], &open{replicas: members})
 		}
 	}
 	for _, row := range in.Rows {
@@ -106,8 +106,8 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 
 // open is a volume that takes writes, or soon will.
 type open struct {
-	members []string
-	usable  *Usable // nil: it does not take writes yet
+	replicas []string
+	usable   *Usable // nil: it does not take writes yet
 }
 
 type planner struct {
@@ -128,30 +128,30 @@ type planner struct {
 func (p *planner) row(row *messages.VolumeRow) {
 	t := model.Tier(row.Tier)
 	if p.in.Opening[row.Id] {
-		p.open[t] = append(p.open[t], &open{members: membersOf(row)})
+		p.open[t] = append(p.open[t], &open{replicas: replicasOf(row)})
 		return
 	}
 	u, ok := p.writable(row)
-	if ok && len(u.Members) < p.minCopies(t) {
+	if ok && len(u.Replicas) < p.minCopies(t) {
 		// It was made when there were fewer workers.
 		p.seal(&u, "it has fewer copies than its tier needs")
 		return
 	}
 	if ok {
-		p.open[t] = append(p.open[t], &open{members: u.Members, usable: &u})
+		p.open[t] = append(p.open[t], &open{replicas: u.Replicas, usable: &u})
 		return
 	}
-	a, wait := p.judge(row)
+	a, wait := p.planUnwritable(row)
 	if wait {
 		return
 	}
 	if a.Kind == Open || a.Kind == Reopen {
-		p.open[t] = append(p.open[t], &open{members: a.Members})
+		p.open[t] = append(p.open[t], &open{replicas: a.Replicas})
 	}
 	p.actions = append(p.actions, a)
 }
 
-func membersOf(row *messages.VolumeRow) (nodes []string) {
+func replicasOf(row *messages.VolumeRow) (nodes []string) {
 	for _, m := range row.Members {
 		nodes = append(nodes, m.Node)
 	}
@@ -161,7 +161,7 @@ func membersOf(row *messages.VolumeRow) (nodes []string) {
 // seal ends a volume that takes writes.
 func (p *planner) seal(u *Usable, cause string) {
 	p.actions = append(p.actions, sealed(Action{
-		Volume: u.Volume, Generation: u.Generation, Tier: u.Tier, Members: u.Members, Reachable: u.Members,
+		Volume: u.Volume, Generation: u.Generation, Tier: u.Tier, Replicas: u.Replicas, Reachable: u.Replicas,
 	}, cause))
 }
 
@@ -170,7 +170,7 @@ func (p *planner) seal(u *Usable, cause string) {
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	u := Usable{Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier)}
 	for i, m := range row.Members {
-		u.Members = append(u.Members, m.Node)
+		u.Replicas = append(u.Replicas, m.Node)
 		w := p.byNode[m.Node]
 		if w == nil || w.State >= messages.WorkerState_UNREACHABLE || i == 0 && !w.Reached {
 			return u, false
@@ -189,14 +189,14 @@ func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	return u, true
 }
 
-// judge decides about an open volume that is not writable; wait: nothing can be
+// planUnwritable decides about an open volume that is not writable; wait: nothing can be
 // done now.
-func (p *planner) judge(row *messages.VolumeRow) (a Action, wait bool) {
+func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) {
 	base := Action{Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Start: row.GenerationStart}
 	reached, away := 0, 0
 	var reports []*messages.VolumeReport
 	for _, m := range row.Members {
-		base.Members = append(base.Members, m.Node)
+		base.Replicas = append(base.Replicas, m.Node)
 		w := p.byNode[m.Node]
 		switch {
 		case w == nil || w.State >= messages.WorkerState_UNREACHABLE:
@@ -217,13 +217,13 @@ func (p *planner) judge(row *messages.VolumeRow) (a Action, wait bool) {
 	switch {
 	case p.in.Fresh[row.Id] && len(reports) == 0 && reached == len(row.Members):
 		base.Kind = Open
-		return base, !p.accepts(base.Members)
+		return base, !p.accepts(base.Replicas)
 	case reached == 0 && away < len(row.Members):
 		return base, true // its holders are only away; they may be back
 	case reached == 0:
 		return sealed(base, "its holders are gone"), false
 	case len(row.Members) == 1:
-		return p.judgeSingle(row, base, reports)
+		return p.planSingleReplica(row, base, reports)
 	}
 	return sealed(base, causeOf(base, reports, reached)), false
 }
@@ -249,17 +249,19 @@ func causeOf(a Action, reports []*messages.VolumeReport, reached int) string {
 			return "it was fenced and the seal was not logged"
 		}
 	}
-	if reached < len(a.Members) {
+	if reached < len(a.Replicas) {
 		return "a member is away"
 	}
 	return "a member was restarted"
 }
 
-// judgeSingle decides about a volume whose only member answered.
-func (p *planner) judgeSingle(row *messages.VolumeRow, a Action, reports []*messages.VolumeReport) (Action, bool) {
+// planSingleReplica decides about a volume whose only member answered.
+func (p *planner) planSingleReplica(
+	row *messages.VolumeRow, a Action, reports []*messages.VolumeReport,
+) (Action, bool) {
 	fresh, open, reopen := p.in.Fresh[row.Id], a, a
 	open.Kind, reopen.Kind = Open, Reopen
-	full := !p.accepts(a.Members) // a full disk cannot take a new generation; it waits for space
+	full := !p.accepts(a.Replicas) // a full disk cannot take a new generation; it waits for space
 	if len(reports) == 0 {
 		switch {
 		case fresh:

@@ -32,17 +32,19 @@ func report(change ...func(*messages.VolumeReport)) *messages.VolumeReport {
 
 func TestPlan_JudgesAnOpenVolumeByRowAndReport(t *testing.T) {
 	seal := func(survivor bool) volumes.Action {
-		a := volumes.Action{Kind: volumes.Seal, Tier: 1, Volume: 7, Generation: 3, Start: 100, Members: []string{"n-1"}}
+		a := volumes.Action{
+			Kind: volumes.Seal, Tier: 1, Volume: 7, Generation: 3, Start: 100, Replicas: []string{"n-1"},
+		}
 		if survivor {
-			a.Reachable = a.Members
+			a.Reachable = a.Replicas
 		}
 		return a
 	}
-	open := volumes.Action{Kind: volumes.Open, Tier: 1, Volume: 7, Generation: 3, Start: 100, Members: []string{"n-1"}}
+	open := volumes.Action{Kind: volumes.Open, Tier: 1, Volume: 7, Generation: 3, Start: 100, Replicas: []string{"n-1"}}
 	reopen := func(end uint64) volumes.Action {
 		return volumes.Action{
 			Kind: volumes.Reopen, Tier: 1, Volume: 7, Generation: 3, Start: 100, Recovered: end,
-			Members: []string{"n-1"},
+			Replicas: []string{"n-1"},
 		}
 	}
 	empty := func(r *messages.VolumeRow) { r.CommittedEnd = 0 }
@@ -195,12 +197,12 @@ func TestPlan_CreatesWhatEachTierLacks(t *testing.T) {
 		Workers: []volumes.Worker{worker("n-1", report(writable))},
 	}
 	usable, actions, short := volumes.Plan(in)
-	assert.Equal(t, []volumes.Usable{{Volume: 7, Generation: 3, Tier: 1, End: 600, Members: []string{"n-1"}}}, usable)
+	assert.Equal(t, []volumes.Usable{{Volume: 7, Generation: 3, Tier: 1, End: 600, Replicas: []string{"n-1"}}}, usable)
 	assert.Empty(t, short)
 	var tiers []model.Tier
 	for _, a := range actions {
 		assert.Equal(t, volumes.Create, a.Kind)
-		assert.Equal(t, []string{"n-1"}, a.Members)
+		assert.Equal(t, []string{"n-1"}, a.Replicas)
 		tiers = append(tiers, a.Tier)
 	}
 	assert.Equal(t, []model.Tier{model.TierImportant, model.TierRebuildable}, tiers)
@@ -228,7 +230,7 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 	chosen := map[model.Tier][]string{}
 	for _, a := range actions {
 		if chosen[a.Tier] == nil {
-			chosen[a.Tier] = a.Members
+			chosen[a.Tier] = a.Replicas
 		}
 	}
 	assert.Equal(t, []string{"n-3", "n-2", "n-4"}[:1], chosen[model.TierCritical][:1], "the best disk")
@@ -256,7 +258,7 @@ func TestPlan_TierOneNeedsTwoCopiesWhereThereAreTwoWorkers(t *testing.T) {
 
 func TestPlan_CountsAVolumeThatIsBeingOpenedAndLeavesItAlone(t *testing.T) {
 	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2,
-		Coming: map[model.Tier][][]string{2: {{"n-1"}, {"n-2"}}, 3: {{"n-1"}}}, Rows: []*messages.VolumeRow{row()},
+		Pending: map[model.Tier][][]string{2: {{"n-1"}, {"n-2"}}, 3: {{"n-1"}}}, Rows: []*messages.VolumeRow{row()},
 		Workers: []volumes.Worker{worker("n-1")}, Opening: map[uint64]bool{7: true},
 	}
 	usable, actions, _ := volumes.Plan(in)

@@ -69,8 +69,8 @@ func (v *View) AllFailing() (how string) {
 	return how
 }
 
-// OthersTake reports whether enough workers have room for another volume of a tier.
-func (v *View) OthersTake(t model.Tier, now time.Time) bool {
+// OthersHaveRoom reports whether enough workers have room for another volume of a tier.
+func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
 	n := 0
 	for _, s := range v.Space {
 		if r := s.Report; s.Present(now) && r.WritableBytes >= s.Granted+placement.RoomForVolume(r.TotalBytes) {

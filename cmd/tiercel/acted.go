@@ -22,10 +22,10 @@ func (a *app) acted(dir string, node model.NodeID, verb, detail string, failed e
 	log := audit.Open(dir, string(node), slog.New(slog.DiscardHandler))
 	log.Write(httpapi.Action{At: time.Now(), Route: verb, Outcome: outcome, Detail: detail})
 	for _, warning := range log.Warnings() {
-		a.complain(fmt.Sprintf("warning: what %s did to %s is not in its audit log: %s", verb, dir, warning))
+		a.printError(fmt.Sprintf("warning: what %s did to %s is not in its audit log: %s", verb, dir, warning))
 	}
 	if err := log.Close(); err != nil {
-		a.complain(fmt.Sprintf("warning: the audit log of %s: %s", dir, err))
+		a.printError(fmt.Sprintf("warning: the audit log of %s: %s", dir, err))
 	}
 }
 

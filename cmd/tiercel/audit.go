@@ -34,7 +34,7 @@ the node's own log on standard error, and 'tiercel status' warns until lines can
 
 func (a *app) auditCommand() *command {
 	var (
-		o             auditWish
+		o             auditFilter
 		since, output string
 		dirs          []string
 	)
@@ -91,8 +91,8 @@ follow a log use tail -F on its files. Lines that cannot be read are left out an
 	return cmd
 }
 
-// auditWish selects the lines to show.
-type auditWish struct {
+// auditFilter selects the lines to show.
+type auditFilter struct {
 	filter audit.Filter
 	most   int64
 }
@@ -117,7 +117,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 }
 
 // auditJSON streams the lines as one JSON object, without holding them in memory.
-func (a *app) auditJSON(log *audit.Reader, o auditWish) error {
+func (a *app) auditJSON(log *audit.Reader, o auditFilter) error {
 	report, err := log.Survey(o.filter, o.most)
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (a *app) auditJSON(log *audit.Reader, o auditWish) error {
 	return out.Flush()
 }
 
-func (a *app) auditTable(log *audit.Reader, o auditWish) error {
+func (a *app) auditTable(log *audit.Reader, o auditFilter) error {
 	report, err := log.Survey(o.filter, o.most)
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ const maxAuditWhat = 300
 
 // auditWhat describes a line's action, with its body, repeat count and detail.
 func auditWhat(l *httpapi.Action) string {
-	what := audit.Asked(l)
+	what := audit.Summary(l)
 	if l.Body != "" {
 		what += " " + l.Body
 	}

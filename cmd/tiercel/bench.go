@@ -193,7 +193,7 @@ func (a *app) bench(
 		return newClient(one)
 	}
 	if !r.quiet {
-		o.Note = func(text string) { a.complain(text) }
+		o.Note = func(text string) { a.printError(text) }
 	}
 	workloads := load.Workloads()
 	if len(args) > 0 {
@@ -232,7 +232,7 @@ func (a *app) removeBench(ctx context.Context, r *remote, conn *tiercel.Client, 
 	}
 	dir := report.Directory
 	if !r.quiet {
-		a.complain("removing " + dir)
+		a.printError("removing " + dir)
 	}
 	for range cleaningPasses {
 		sum, err := transfer.Remove(ctx, conn, []string{dir}, transfer.RemoveOptions{
@@ -250,7 +250,7 @@ func (a *app) removeBench(ctx context.Context, r *remote, conn *tiercel.Client, 
 				"%s could not be removed: %s; later, 'tiercel rm -r %s' does it", dir, why, dir)
 		case sum.Files == 0:
 			if n := report.Unfinished(); n > 0 {
-				a.complain(
+				a.printError(
 					fmt.Sprintf("%s cut off; should one take effect later, 'tiercel rm -r %s' removes what it stored",
 						counted(int(n), "request"), dir))
 			}

@@ -22,11 +22,11 @@ func (a *app) printBench(r *remote, server string, kept bool, report *load.Repor
 	}
 	for _, w := range report.Workloads {
 		for _, f := range w.Errors {
-			a.complain(fmt.Sprintf("%s: %s ×%d, the first: %s", w.Workload, f.Code, f.Count, f.First))
+			a.printError(fmt.Sprintf("%s: %s ×%d, the first: %s", w.Workload, f.Code, f.Count, f.First))
 		}
 	}
 	if report.Stopped != "" {
-		a.complain(report.Stopped)
+		a.printError(report.Stopped)
 	}
 	if len(report.Workloads) == 0 {
 		return nil

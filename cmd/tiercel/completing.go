@@ -23,8 +23,8 @@ const (
 // offer fetches completions from a server. word is the text typed so far.
 type offer func(ctx context.Context, conn *tiercel.Client, c *command, word string) ([]string, cobra.ShellCompDirective)
 
-// asking turns an offer into a completion function. It ignores errors; the verb reports them when it runs.
-func (a *app) asking(what offer) cobra.CompletionFunc {
+// completer turns an offer into a completion function. It ignores errors; the verb reports them when it runs.
+func (a *app) completer(what offer) cobra.CompletionFunc {
 	return func(c *command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTime)
 		defer cancel()

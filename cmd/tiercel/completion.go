@@ -65,9 +65,9 @@ func (a *app) completeValues(root *command) {
 			}
 		}
 		if c.Flags().Lookup("server") != nil { // only client verbs can ask a server
-			_ = c.RegisterFlagCompletionFunc("tenant", a.asking(tenantNames))
+			_ = c.RegisterFlagCompletionFunc("tenant", a.completer(tenantNames))
 			if c.Flags().Lookup("from") != nil {
-				_ = c.RegisterFlagCompletionFunc("from", a.asking(workerIDs))
+				_ = c.RegisterFlagCompletionFunc("from", a.completer(workerIDs))
 			}
 		}
 		if complete := a.completeArguments(c); c.ValidArgsFunction == nil && complete != nil {
@@ -81,29 +81,29 @@ func (a *app) completeArguments(c *command) cobra.CompletionFunc {
 	names := strings.TrimPrefix(c.Use, c.Name())
 	switch first, more, _ := strings.Cut(strings.Trim(names, " []…"), " "); first {
 	case "WORKER":
-		return first1(a.asking(workerIDs))
+		return first1(a.completer(workerIDs))
 	case "TENANT":
-		return first1(a.asking(tenantNames))
+		return first1(a.completer(tenantNames))
 	case "LINK":
-		return first1(a.asking(linkNames))
+		return first1(a.completer(linkNames))
 	case "ID":
-		return first1(a.asking(jobIDs))
+		return first1(a.completer(jobIDs))
 	case "TIER":
 		if strings.HasPrefix(more, "PATH") {
-			return firstThen(completeTiers, a.asking(remotePaths))
+			return firstThen(completeTiers, a.completer(remotePaths))
 		}
 		return completeTiers
 	case "PATH":
 		if strings.HasSuffix(names, "…") {
-			return a.asking(remotePaths)
+			return a.completer(remotePaths)
 		}
-		return first1(a.asking(remotePaths))
+		return first1(a.completer(remotePaths))
 	case "FROM":
-		return firstThen(a.asking(remotePaths), first1(a.asking(remotePaths)))
+		return firstThen(a.completer(remotePaths), first1(a.completer(remotePaths)))
 	case "SRC":
-		return firstThen(a.asking(remotePaths), localFiles)
+		return firstThen(a.completer(remotePaths), localFiles)
 	case "SRC…":
-		return firstThen(localFiles, orLocal(a.asking(remotePaths)))
+		return firstThen(localFiles, orLocal(a.completer(remotePaths)))
 	case "WORKLOAD":
 		return completeWorkloads
 	}

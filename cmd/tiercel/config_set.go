@@ -110,7 +110,7 @@ func patchOf(args []string) (api.ConfigChange, error) {
 			value = anyValue(text)
 		}
 		if err == nil {
-			err = lay(patch, key, value)
+			err = setLeaf(patch, key, value)
 		}
 		if err != nil {
 			problems = append(problems, err.Error())
@@ -125,8 +125,8 @@ func patchOf(args []string) (api.ConfigChange, error) {
 	return nil, fmt.Errorf("%s", problems[0])
 }
 
-// lay sets the leaf that key names in a tree of objects.
-func lay(patch map[string]any, key string, value any) error {
+// setLeaf sets the leaf that key names in a tree of objects.
+func setLeaf(patch map[string]any, key string, value any) error {
 	at, names := patch, strings.Split(key, ".")
 	for _, name := range names[:len(names)-1] {
 		below, ok := at[name].(map[string]any)

@@ -60,9 +60,9 @@ func (v *eventsVerb) run(c *command) error {
 	case v.remote.output == "json" && !v.follow:
 		return v.a.printJSON(list)
 	case list.Unchecked:
-		v.a.complain("this node has no master, so newer events may be missing; 'tiercel status' says why")
+		v.a.printError("this node has no master, so newer events may be missing; 'tiercel status' says why")
 	case list.NewestID == 0:
-		v.a.complain("there are no events yet: they are recorded once all nodes are upgraded")
+		v.a.printError("there are no events yet: they are recorded once all nodes are upgraded")
 	}
 	for _, e := range list.Events {
 		if err := v.print(e); err != nil {
@@ -79,7 +79,7 @@ func (v *eventsVerb) run(c *command) error {
 
 func (v *eventsVerb) print(e api.Event) error {
 	if v.after != 0 && e.ID > v.after+1 {
-		v.a.complain(fmt.Sprintf("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1))
+		v.a.printError(fmt.Sprintf("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1))
 	}
 	v.after = e.ID
 	if v.remote.output == "json" {

@@ -148,7 +148,7 @@ func (e *explanation) printOpen(out io.Writer) {
 	var places []string
 	on := map[string][]string{}
 	for _, v := range e.OpenVolumes {
-		place := membersOf(&v)
+		place := replicasOf(&v)
 		if on[place] == nil {
 			places = append(places, place)
 		}
@@ -179,8 +179,8 @@ func (e *explanation) takesWrites(worker string) bool {
 	return false
 }
 
-// membersOf names the members of a volume, the primary first.
-func membersOf(v *api.PlacedVolume) string {
+// replicasOf names the members of a volume, the primary first.
+func replicasOf(v *api.PlacedVolume) string {
 	var members []string
 	for _, m := range v.Members {
 		members = append(members, m.WorkerID)
@@ -191,7 +191,7 @@ func membersOf(v *api.PlacedVolume) string {
 // printPlaced shows volumes and why they are where they are.
 func printPlaced(out io.Writer, volumes []api.PlacedVolume) {
 	for _, v := range volumes {
-		fmt.Fprintf(out, "  volume %d, %s, on %s\n", v.VolumeID, v.State, membersOf(&v))
+		fmt.Fprintf(out, "  volume %d, %s, on %s\n", v.VolumeID, v.State, replicasOf(&v))
 		if v.Decision != "" {
 			fmt.Fprintln(out, "    because: "+v.Decision)
 		}

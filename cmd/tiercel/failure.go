@@ -53,10 +53,10 @@ func (a *app) fail(err error, usage bool, hint string, asJSON bool) int {
 	case asJSON:
 		a.failJSON(err, usage, hint)
 	case usage:
-		a.complain(err.Error())
+		a.printError(err.Error())
 		fmt.Fprintln(a.stderr, hint)
 	case !errors.Is(err, errReported):
-		a.complain(tiercel.Message(err))
+		a.printError(tiercel.Message(err))
 	}
 	return status
 }

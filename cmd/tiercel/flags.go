@@ -120,7 +120,7 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 		return o, err
 	}
 	if o.Token != "" && !r.quiet && inClear(o.Server) {
-		a.complain("warning: the token goes to " + o.Server +
+		a.printError("warning: the token goes to " + o.Server +
 			" without TLS, and others on the way can read it; use https:// (see 'tiercel certs --help')")
 	}
 	return o, nil

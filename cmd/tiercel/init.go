@@ -64,7 +64,7 @@ func (a *app) initWhenAllRun(ctx context.Context, conn *tiercel.Client, quiet bo
 		}
 		if reason := tiercel.Message(err); reason != last && !quiet {
 			last = reason
-			a.complain("waiting: " + reason)
+			a.printError("waiting: " + reason)
 		}
 		select {
 		case <-ctx.Done():

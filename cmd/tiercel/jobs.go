@@ -90,7 +90,7 @@ func (a *app) listJobs(c *command, r *remote, kind, state string, all bool) erro
 		return a.orJSON(raw, err)
 	}
 	if list.Unchecked {
-		trouble{
+		problem{
 			"there is no master, so no job is running; this is the last state known to this node",
 			"see 'tiercel status'",
 		}.print(a.stdout)
@@ -101,7 +101,7 @@ func (a *app) listJobs(c *command, r *remote, kind, state string, all bool) erro
 	}
 	for _, j := range shown {
 		if left := j.leaves(); left != "" {
-			trouble{j.about() + ": " + left, "see 'tiercel jobs " + j.JobID + "'"}.print(a.stdout)
+			problem{j.about() + ": " + left, "see 'tiercel jobs " + j.JobID + "'"}.print(a.stdout)
 		}
 	}
 	if len(shown) > 0 || all {

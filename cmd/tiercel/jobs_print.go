@@ -25,8 +25,8 @@ func jobsOf(list []api.Job) []job {
 	return out
 }
 
-// goesOn reports whether the job is running.
-func (j *job) goesOn() bool { return !j.ended() && j.State != "paused" }
+// isRunning reports whether the job is running.
+func (j *job) isRunning() bool { return !j.ended() && j.State != "paused" }
 
 func (j *job) ended() bool { return j.State == "done" || j.State == "cancelled" }
 
@@ -45,10 +45,10 @@ func (j *job) about() string {
 // line is the job's progress for a person: "drain 9 of n-1: running, 33.3 %, …".
 func (j *job) line() string {
 	out := j.about() + ": " + j.State + ", " + j.amount()
-	if j.BytesPerSecond > 0 && j.goesOn() {
+	if j.BytesPerSecond > 0 && j.isRunning() {
 		out += ", " + config.FormatBytes(int64(j.BytesPerSecond)) + "/s"
 	}
-	if j.EtaSeconds != nil && j.goesOn() {
+	if j.EtaSeconds != nil && j.isRunning() {
 		out += ", " + seconds(*j.EtaSeconds) + " left"
 	}
 	if len(j.Blockers) > 0 && !j.ended() {
@@ -84,7 +84,7 @@ func printJobs(out io.Writer, jobs []job) error {
 		if j.Tier != 0 {
 			of = fmt.Sprintf("tier %d", j.Tier)
 		}
-		if j.goesOn() {
+		if j.isRunning() {
 			speed, left = config.FormatBytes(int64(j.BytesPerSecond))+"/s", "unknown"
 			if j.EtaSeconds != nil {
 				left = seconds(*j.EtaSeconds)

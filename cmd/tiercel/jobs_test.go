@@ -128,7 +128,7 @@ func TestWatch_WithoutAnIDFollowsAllThatHaveNotEnded(t *testing.T) {
 
 func TestJobBar_ShowsTheSumOfTheJobs(t *testing.T) {
 	var out lockedBuffer
-	v := &watchView{a: &app{stdout: &out}, bar: newJobBar(&out), said: map[string]string{}}
+	v := &watchView{a: &app{stdout: &out}, bar: newJobBar(&out), lastPrinted: map[string]string{}}
 	var j job
 	require.NoError(t, json.Unmarshal([]byte(aJob("running", "1024")), &j))
 	require.NoError(t, v.job(&j, nil))

@@ -78,7 +78,7 @@ lines that a shell can set as variables of its environment.`,
 					"access_key": k.Access, "secret_key": k.Secret,
 				})
 			}
-			a.complain(fmt.Sprintf("added %s to %s", k.Name, file))
+			a.printError(fmt.Sprintf("added %s to %s", k.Name, file))
 			_, err = fmt.Fprintf(a.stdout, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
 			return err
 		},

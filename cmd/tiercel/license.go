@@ -74,7 +74,7 @@ func (a *app) verifyLicenseCommand() *command {
 				return err
 			}
 			now := time.Now()
-			if err := l.Judge(now, ""); err != nil {
+			if err := l.CheckValid(now, ""); err != nil {
 				return err
 			}
 			info := license.Describe(l.Facts(), 0, now)

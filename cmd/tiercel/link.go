@@ -197,7 +197,7 @@ sent. In the cluster in which the link was added, this removes the other cluster
 		before, _ := r.conn.Link(ctx, r.name) // a link can be removed even if this fails
 		removal, err := r.conn.RemoveLink(ctx, r.name)
 		if err == nil && before.Backlog.Files > 0 {
-			r.complain("never sent: " + describeAmount(before.Backlog) +
+			r.printError("never sent: " + describeAmount(before.Backlog) +
 				"; a new link will copy files, but will not know of deletions")
 		}
 		where := "in both clusters"

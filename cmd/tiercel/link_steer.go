@@ -101,7 +101,7 @@ it had not sent. If both clusters run, use 'tiercel link switch'.`,
 func (r *linkRun) await(ctx context.Context, verb string, done func(api.Link) bool) (api.Link, error) {
 	l, err := r.conn.ChangeLink(ctx, r.name, verb)
 	if err == nil && !done(l) && !l.Paused && !r.quiet {
-		r.complain(fmt.Sprintf("waiting for the link, which is %s; Ctrl-C ends only the wait", l.State))
+		r.printError(fmt.Sprintf("waiting for the link, which is %s; Ctrl-C ends only the wait", l.State))
 	}
 	for connected := time.Now(); err == nil && !done(l); l, err = r.conn.Link(ctx, r.name) {
 		switch {

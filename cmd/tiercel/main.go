@@ -78,6 +78,6 @@ func (a *app) run(ctx context.Context, args []string) int {
 	return a.fail(err, !began || usage != nil || errors.Is(err, transfer.ErrUsage), hint, a.wantsJSON(cmd, args))
 }
 
-func (a *app) complain(message string) {
+func (a *app) printError(message string) {
 	fmt.Fprintln(a.stderr, "tiercel: "+strings.TrimSpace(message))
 }

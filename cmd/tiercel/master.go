@@ -93,8 +93,8 @@ promote the candidate of rank 0.`,
 
 // awaitMaster waits until the worker id is master. During the handover no master answers.
 func awaitMaster(ctx context.Context, conn *tiercel.Client, id string) (m api.Master, err error) {
-	const patience, pause = 15 * time.Second, 100 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout, pause = 15 * time.Second, 100 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		if m, err = conn.Master(ctx); err == nil && m.WorkerID == id {
@@ -104,7 +104,7 @@ func awaitMaster(ctx context.Context, conn *tiercel.Client, id string) (m api.Ma
 		case <-ctx.Done():
 			return m, model.Errorf(model.CodeUnavailable, "promote "+id,
 				"the lead was offered to it, and it has not taken it within %s; 'tiercel master' shows who leads",
-				patience)
+				timeout)
 		case <-time.After(pause):
 		}
 	}

@@ -56,11 +56,12 @@ steps, in the order in which they were stored; after an interruption, repeat the
 			}
 			if done, err := transfer.Rollback(c.Context(), conn, steps); err != nil {
 				if model.CodeOf(err) == model.CodeQuotaExceeded {
-					a.complain(
+					a.printError(
 						"restored files count again for the quota; raise it, or free room with 'tiercel versioning rm'")
 				}
 				if done > 0 {
-					a.complain(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s", done,
+					a.printError(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s",
+						done,
 						len(steps), to.At))
 				}
 				return err

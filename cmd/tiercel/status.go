@@ -43,7 +43,7 @@ It also works while parts of the cluster are down, and marks unknown values.`,
 			}
 			s := clusterStatus(answer)
 			s.nameHosts(c.Context(), conn)
-			s.printTroubles(a.stdout)
+			s.printProblems(a.stdout)
 			_, err = fmt.Fprint(a.stdout, s.table())
 			return err
 		},

@@ -44,7 +44,7 @@ func (a *app) showFailures(s transfer.Summary) {
 		fmt.Fprintf(a.stderr, "tiercel: and %d more failed\n", more)
 	}
 	if s.Stopped != "" {
-		a.complain(s.Stopped)
+		a.printError(s.Stopped)
 	}
 }
 

@@ -92,7 +92,7 @@ func (a *app) reportTierMove(r *remote, tier int, sum *api.Retiered) error {
 		}
 	} else {
 		for _, f := range sum.Failed {
-			a.complain(fmt.Sprintf("%s: %s (%s)", f.Path, f.Message, f.Code))
+			a.printError(fmt.Sprintf("%s: %s (%s)", f.Path, f.Message, f.Code))
 		}
 	}
 	if r.output != "json" && !r.quiet {

@@ -116,12 +116,12 @@ the rights of read-write.`,
 			if output == "json" {
 				return a.printJSON(map[string]any{
 					"name": e.Name, "role": e.Role, "tenant": e.Tenant, "cluster": e.Cluster, "file": file,
-					"token": secret, "remark": e.Remark(),
+					"token": secret, "remark": e.Warning(),
 				})
 			}
-			a.complain(fmt.Sprintf("added %s to %s; keep the token, it is not shown again", e.Name, file))
-			if remark := e.Remark(); remark != "" {
-				a.complain(fmt.Sprintf("note: %s: %s", e.Name, remark))
+			a.printError(fmt.Sprintf("added %s to %s; keep the token, it is not shown again", e.Name, file))
+			if remark := e.Warning(); remark != "" {
+				a.printError(fmt.Sprintf("note: %s: %s", e.Name, remark))
 			}
 			_, err = fmt.Fprintln(a.stdout, secret)
 			return err
@@ -176,7 +176,7 @@ type shownToken struct {
 func showToken(e *access.Entry) shownToken {
 	t := shownToken{
 		Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, Expired: e.Expired(time.Now()),
-		Remark: e.Remark(),
+		Remark: e.Warning(),
 	}
 	if !e.Expires.IsZero() {
 		t.Expires = &e.Expires
@@ -237,7 +237,7 @@ func (a *app) printTokens(list []shownToken) error {
 	}
 	for _, t := range list {
 		if t.Remark != "" {
-			a.complain(fmt.Sprintf("note: %s: %s", t.Name, t.Remark))
+			a.printError(fmt.Sprintf("note: %s: %s", t.Name, t.Remark))
 		}
 	}
 	return nil
@@ -266,7 +266,7 @@ the reload ('tiercel audit --action "reload tokens"') and later uses of the toke
 			if _, err := fmt.Fprintf(a.stdout, "revoked %s in %s\n", args[0], file); err != nil {
 				return err
 			}
-			a.complain(fmt.Sprintf("note: nodes that read %s refuse it within seconds; "+
+			a.printError(fmt.Sprintf("note: nodes that read %s refuse it within seconds; "+
 				"give the file to those that read another copy. 'tiercel token list --file %s' shows who is left", file,
 				file))
 			return nil

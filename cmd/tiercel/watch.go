@@ -112,14 +112,14 @@ func readJobs(c *command, conn *tiercel.Client, id string) (jobs []job, raw []js
 
 // watchView shows jobs as they go on: a bar on a terminal, else lines.
 type watchView struct {
-	a    *app
-	json bool
-	bar  *progressbar.ProgressBar // nil: lines
-	said map[string]string        // by job
+	a           *app
+	json        bool
+	bar         *progressbar.ProgressBar // nil: lines
+	lastPrinted map[string]string        // by job
 }
 
 func (a *app) newWatchView(r *remote) *watchView {
-	v := &watchView{a: a, json: r.output == "json", said: map[string]string{}}
+	v := &watchView{a: a, json: r.output == "json", lastPrinted: map[string]string{}}
 	if !r.quiet && !v.json && isTerminal(a.stderr) {
 		v.bar = newJobBar(a.stderr)
 	}
@@ -132,10 +132,10 @@ func (v *watchView) job(j *job, raw json.RawMessage) error {
 		return nil
 	}
 	line := j.line()
-	if v.said[j.JobID] == line {
+	if v.lastPrinted[j.JobID] == line {
 		return nil
 	}
-	v.said[j.JobID] = line
+	v.lastPrinted[j.JobID] = line
 	if v.json {
 		return v.a.printJSON(raw)
 	}

@@ -66,9 +66,9 @@ json has them, too, with the state left.`,
 					return err
 				}
 				defer conn.Close()
-				askAlive(c.Context(), conn, shown)
+				probeNodes(c.Context(), conn, shown)
 			}
-			if t := troubleOfWorkers(shown, list.Unchecked); t.what != "" {
+			if t := problemOfWorkers(shown, list.Unchecked); t.what != "" {
 				t.print(a.stdout)
 				fmt.Fprintln(a.stdout)
 			}
@@ -151,8 +151,8 @@ func (w *worker) silence(now time.Time) string {
 	return " for " + max(0, now.Sub(since)).Round(time.Second).String()
 }
 
-// troubleOfWorkers names the workers that are down, and the remedy.
-func troubleOfWorkers(workers []worker, unchecked bool) trouble {
+// problemOfWorkers names the workers that are down, and the remedy.
+func problemOfWorkers(workers []worker, unchecked bool) problem {
 	var down []string
 	for _, w := range workers {
 		switch {
@@ -166,7 +166,7 @@ func troubleOfWorkers(workers []worker, unchecked bool) trouble {
 			down = append(down, place)
 		}
 	}
-	t := trouble{}
+	t := problem{}
 	if len(down) > 0 {
 		are := "is"
 		if len(down) > 1 {
@@ -183,9 +183,9 @@ func troubleOfWorkers(workers []worker, unchecked bool) trouble {
 	return t
 }
 
-// askAlive probes each node directly, for use when there is no master. A worker without a known HTTP address keeps its
-// state from the catalog.
-func askAlive(ctx context.Context, conn *tiercel.Client, workers []worker) {
+// probeNodes probes each node directly, for use when there is no master. A worker without a known HTTP address keeps
+// its state from the catalog.
+func probeNodes(ctx context.Context, conn *tiercel.Client, workers []worker) {
 	var all sync.WaitGroup
 	limit := make(chan struct{}, 32)
 	for i := range workers {

@@ -110,13 +110,13 @@ func (c *caller) authorize(r *request) (granted bool, err error) {
 	if r.isForm() {
 		t.key, tags = r.form()["key"], r.form()["tagging"]
 	}
-	granted, err = c.askPolicy(r, r.action, t)
+	granted, err = c.applyPolicy(r, r.action, t)
 	// Some requests include a second action, which must not be denied either.
 	if err == nil && r.action == auth.PutObjectAction && tags != "" {
-		_, err = c.askPolicy(r, auth.PutObjectTaggingAction, t)
+		_, err = c.applyPolicy(r, auth.PutObjectTaggingAction, t)
 	}
 	if err == nil && r.action == auth.GetObjectAttributesAction {
-		_, err = c.askPolicy(r, auth.GetObjectAction, t)
+		_, err = c.applyPolicy(r, auth.GetObjectAction, t)
 	}
 	if source := r.header("X-Amz-Copy-Source"); err == nil && r.putsContent() && source != "" {
 		err = c.mayCopy(r, source)
@@ -153,7 +153,7 @@ func (c *caller) mayDelete(ctx context.Context, object types.ObjectIdentifier) e
 
 // may refuses an action that the policy denies, or that neither the policy nor the caller's role allows.
 func (c *caller) may(r *request, action auth.Action, t target, needs model.Role) error {
-	if granted, err := c.askPolicy(r, action, t); granted || err != nil {
+	if granted, err := c.applyPolicy(r, action, t); granted || err != nil {
 		return err
 	}
 	return c.checkRole(needs)
@@ -171,8 +171,8 @@ func (c *caller) policyOf(ctx context.Context, bucket string) (*policy, error) {
 	return record.policy, nil
 }
 
-// askPolicy refuses an action that the policy of its bucket denies, and reports whether the policy allows it.
-func (c *caller) askPolicy(r *request, action auth.Action, t target) (granted bool, err error) {
+// applyPolicy refuses an action that the policy of its bucket denies, and reports whether the policy allows it.
+func (c *caller) applyPolicy(r *request, action auth.Action, t target) (granted bool, err error) {
 	p, err := c.policyOf(r.http, t.bucket)
 	if p == nil {
 		return false, err
@@ -182,7 +182,7 @@ func (c *caller) askPolicy(r *request, action auth.Action, t target) (granted bo
 	}
 	if t.version != "" {
 		// Every object has a version, so naming it must not get around a Deny of the plain action.
-		if _, err := c.askPolicy(r, action, target{t.bucket, t.key, ""}); err != nil {
+		if _, err := c.applyPolicy(r, action, target{t.bucket, t.key, ""}); err != nil {
 			return false, err
 		}
 		action = cmp.Or(versionActions[action], action)

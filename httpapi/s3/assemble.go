@@ -47,7 +47,7 @@ func assemble(
 	}
 	etag := fmt.Sprintf("%x-%d", sums.Sum(nil), len(chosen))
 	file.Meta = with(upload.Meta, map[string]string{metaETag: etag, metaUpload: *in.UploadId})
-	for _, name := range []string{metaBucket, metaKey, metaTier, metaAsked, metaKind, metaFull} {
+	for _, name := range []string{metaBucket, metaKey, metaTier, metaRequested, metaKind, metaFull} {
 		delete(file.Meta, name)
 	}
 	sum, err := wholeChecksum(in, upload, chosen)

@@ -29,12 +29,12 @@ const (
 	metaDefaultSum = model.MetaHidden + "crc64"
 
 	// In the record of an upload, these describe the future object.
-	metaBucket = model.MetaHidden + "bucket"
-	metaKey    = model.MetaHidden + "key"
-	metaTier   = model.MetaHidden + "tier"
-	metaAsked  = model.MetaHidden + "asked"
-	metaKind   = model.MetaHidden + "kind" // checksum kind required of each part; empty: any
-	metaFull   = model.MetaHidden + "full" // the object's checksum covers its content, not the parts' checksums
+	metaBucket    = model.MetaHidden + "bucket"
+	metaKey       = model.MetaHidden + "key"
+	metaTier      = model.MetaHidden + "tier"
+	metaRequested = model.MetaHidden + "asked"
+	metaKind      = model.MetaHidden + "kind" // checksum kind required of each part; empty: any
+	metaFull      = model.MetaHidden + "full" // the object's checksum covers its content, not the parts' checksums
 )
 
 // etagOf returns the ETag of a file, in quotes. A file that was not stored through S3 has no MD5; the "-" tells clients
@@ -129,8 +129,8 @@ func storageClass(ctx context.Context) string {
 	return ""
 }
 
-// tierAsked is the tier for a storage class; unset: the path decides.
-func tierAsked(class string) (model.Tier, error) {
+// requestedTier is the tier for a storage class; unset: the path decides.
+func requestedTier(class string) (model.Tier, error) {
 	switch class {
 	case "", string(types.StorageClassStandard):
 		return model.TierUnset, nil

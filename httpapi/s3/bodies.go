@@ -46,7 +46,7 @@ func (r *request) guardSignedChunks() {
 	if r.http.Request.Header.ContentLength() == -1 {
 		r.http.SetConnectionClose() // the end of the HTTP body may stay unread
 	}
-	body := endOnce(r.mendTrailer(cmp.Or[io.Reader](r.http.RequestBodyStream(), http.NoBody)))
+	body := endOnce(r.fixTrailer(cmp.Or[io.Reader](r.http.RequestBodyStream(), http.NoBody)))
 	r.http.SetUserValue(string(utils.ContextKeyBodyReader), readFunc(func(p []byte) (int, error) {
 		switch n, err := body.Read(p); {
 		case err != io.EOF && !errors.Is(err, io.ErrUnexpectedEOF):
@@ -69,9 +69,9 @@ func endOnce(body io.Reader) io.Reader {
 	})
 }
 
-// mendTrailer removes the extra line feed that minio-go sends after the checksum in a signed trailer. S3 accepts it,
+// fixTrailer removes the extra line feed that minio-go sends after the checksum in a signed trailer. S3 accepts it,
 // but the library takes it for a part of the checksum.
-func (r *request) mendTrailer(body io.Reader) io.Reader {
+func (r *request) fixTrailer(body io.Reader) io.Reader {
 	const odd = "=\n\r\nx-amz-trailer-signature:" // every checksum ends with padding
 	const tailBytes = len(odd) + 64 + len("\r\n\r\n")
 	size := r.http.Request.Header.ContentLength()

@@ -102,7 +102,7 @@ func (f *files) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, _ []
 		return f.failure(err)
 	}
 	if in.ObjectLockEnabledForBucket != nil && *in.ObjectLockEnabledForBucket {
-		return notThere("objects cannot be locked here")
+		return notImplemented("objects cannot be locked here")
 	}
 	var tags map[string]string
 	if in.CreateBucketConfiguration != nil {

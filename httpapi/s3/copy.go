@@ -36,7 +36,7 @@ func (f *files) copyObject(
 	if err != nil {
 		return nil, err
 	}
-	if err := unheeded(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
+	if err := refuseUnsupported(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
 		return nil, err
 	}
 	source, row, err := c.source(ctx, *in.CopySource, in.ExpectedSourceBucketOwner, backend.PreConditions{
@@ -52,7 +52,7 @@ func (f *files) copyObject(
 	if err != nil {
 		return nil, err
 	}
-	tier, err := tierAsked(string(in.StorageClass))
+	tier, err := requestedTier(string(in.StorageClass))
 	if err != nil {
 		return nil, err
 	}

@@ -32,8 +32,8 @@ func (f *files) GetBucketCors(ctx context.Context, bucket string) ([]byte, error
 	return []byte(record.setting(metaCORS)), nil
 }
 
-// mendCORS adds the XML namespace that the library leaves out of a bucket's rules.
-func (r *request) mendCORS() {
+// addCORSNamespace adds the XML namespace that the library leaves out of a bucket's rules.
+func (r *request) addCORSNamespace() {
 	if response := &r.http.Response; r.action == auth.GetBucketCorsAction {
 		const root = `<CORSConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`
 		body := bytes.Replace(response.Body(), []byte("<CORSConfiguration>"), []byte(root), 1)

@@ -64,13 +64,13 @@ func (f *files) CreateMultipartUpload(
 	if err != nil {
 		return out, f.failure(err)
 	}
-	if err := unheeded(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
+	if err := refuseUnsupported(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
 		return out, f.failure(err)
 	}
 	if err := checkTags(in.Tagging); err != nil {
 		return out, err
 	}
-	asked, err := tierAsked(cmp.Or(string(in.StorageClass), storageClass(ctx)))
+	asked, err := requestedTier(cmp.Or(string(in.StorageClass), storageClass(ctx)))
 	if err != nil {
 		return out, f.failure(err)
 	}
@@ -95,7 +95,7 @@ func (f *files) CreateMultipartUpload(
 	}
 	own := map[string]string{
 		metaBucket: *in.Bucket, metaKey: *in.Key, metaTier: strconv.Itoa(int(tier)),
-		metaAsked: strconv.Itoa(int(asked)),
+		metaRequested: strconv.Itoa(int(asked)),
 	}
 	if in.ChecksumAlgorithm != "" {
 		own[metaKind] = strings.ToLower(string(in.ChecksumAlgorithm))
@@ -291,7 +291,7 @@ func (c *caller) complete(
 	if err != nil {
 		return nil, err
 	}
-	asked, err := strconv.ParseUint(upload.Meta[metaAsked], 10, 8)
+	asked, err := strconv.ParseUint(upload.Meta[metaRequested], 10, 8)
 	if err != nil {
 		return nil, err
 	}

@@ -97,10 +97,10 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := unheeded(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
+	if err := refuseUnsupported(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
 		return nil, err
 	}
-	tier, err := tierAsked(storageClass(ctx))
+	tier, err := requestedTier(storageClass(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -135,8 +135,8 @@ func (f *files) putObject(ctx context.Context, in *s3response.PutObjectInput) (*
 	return c.put(ctx, body.into(req))
 }
 
-// unheeded refuses requests for object locks and encryption, which would otherwise be silently ignored.
-func unheeded(ctx context.Context, lock bool) error {
+// refuseUnsupported refuses requests for object locks and encryption, which would otherwise be silently ignored.
+func refuseUnsupported(ctx context.Context, lock bool) error {
 	if lock {
 		return s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
 	}
@@ -145,14 +145,15 @@ func unheeded(ctx context.Context, lock bool) error {
 			"X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Customer-Algorithm",
 		} {
 			if len(request.Request.Header.Peek(name)) > 0 {
-				return notThere("objects are not encrypted here; leave " + name + " out, and keep the disks encrypted")
+				return notImplemented("objects are not encrypted here; leave " + name +
+					" out, and keep the disks encrypted")
 			}
 		}
 	}
 	return nil
 }
 
-func notThere(why string) error {
+func notImplemented(why string) error {
 	return s3err.APIError{Code: "NotImplemented", Description: why, HTTPStatusCode: http.StatusNotImplemented}
 }
 

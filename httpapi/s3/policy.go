@@ -236,10 +236,10 @@ func (t texts) match(matches func(value, fact string) bool, fact string) bool {
 	return slices.ContainsFunc(t, func(value string) bool { return matches(value, fact) })
 }
 
-func (s *statement) forEverybody() bool { return slices.Contains(s.Principal.AWS, "*") }
+func (s *statement) isPublic() bool { return slices.Contains(s.Principal.AWS, "*") }
 
 func (s *statement) covers(a *attempt) bool {
-	named := s.forEverybody() || slices.Contains(s.Principal.AWS, a.accessKey)
+	named := s.isPublic() || slices.Contains(s.Principal.AWS, a.accessKey)
 	if !named || !s.Action.match(like, a.action) || !s.Resource.match(like, a.resource) {
 		return false
 	}
@@ -257,5 +257,5 @@ func (s *statement) covers(a *attempt) bool {
 
 // public reports whether the policy allows anything without a key, under whatever conditions.
 func (p *policy) public() bool {
-	return slices.ContainsFunc(p.Statement, func(s statement) bool { return s.Effect == allow && s.forEverybody() })
+	return slices.ContainsFunc(p.Statement, func(s statement) bool { return s.Effect == allow && s.isPublic() })
 }

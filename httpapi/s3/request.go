@@ -180,13 +180,13 @@ func (r *request) findAction() error {
 	r.action = actions[r.route]
 	for name, value := range r.http.QueryArgs().All() {
 		if !r.takes(string(name), len(value) > 0) {
-			return notThere(r.method + " with ?" + url.QueryEscape(string(name)) +
+			return notImplemented(r.method + " with ?" + url.QueryEscape(string(name)) +
 				" is not supported; nothing was changed")
 		}
 	}
 	for _, name := range unsupportedHeaders {
 		if r.header(name) != "" {
-			return notThere("the header " + name + " is not supported; nothing was changed")
+			return notImplemented("the header " + name + " is not supported; nothing was changed")
 		}
 	}
 	if r.action == "" {

@@ -117,7 +117,7 @@ func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler)
 	if err := f.forms.hold(r, library); err != nil {
 		return err
 	}
-	r.mendCORS()
+	r.addCORSNamespace()
 	if r.answer != nil {
 		writeXML(&ctx.Response, fasthttp.StatusOK, r.answer)
 	}

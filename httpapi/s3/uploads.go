@@ -64,7 +64,7 @@ func (f *files) ListParts(ctx context.Context, in *s3.ListPartsInput) (out s3res
 
 func (c *caller) describeUpload(id string, row *messages.FileRow) s3response.Upload {
 	kind, scope := announced(row)
-	asked, _ := strconv.ParseUint(row.Meta[metaAsked], 10, 8) // 0 is STANDARD
+	asked, _ := strconv.ParseUint(row.Meta[metaRequested], 10, 8) // 0 is STANDARD
 	owner := s3response.Owner{ID: c.tenant, DisplayName: c.tenant}
 	return s3response.Upload{
 		Key: row.Meta[metaKey], UploadID: id, Initiated: *modified(row), Initiator: s3response.Initiator(owner),

@@ -14,8 +14,8 @@ type OfMaster[T any] struct {
 	Term func() uint64
 	// Read may block. It returns nil if it fails. Only one call runs at a time, however many scrapes there are.
 	Read func() *T
-	// Patience is how long a scrape waits for Read before it takes the previous reading.
-	Patience time.Duration
+	// Timeout is how long a scrape waits for Read before it takes the previous reading.
+	Timeout time.Duration
 
 	mu      sync.Mutex
 	reading chan struct{} // closed when the running Read returns; nil if none runs
@@ -32,7 +32,7 @@ func (m *OfMaster[T]) Get() *T {
 	}
 	select {
 	case <-m.refresh(term):
-	case <-time.After(m.Patience):
+	case <-time.After(m.Timeout):
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,7 +15,7 @@ func TestOfMaster_NeverHangsAndShowsOnlyThePresentTerm(t *testing.T) {
 		answers := make(chan *int, 1)
 		defer close(answers)
 		m := &OfMaster[int]{
-			Term: term.Load, Patience: time.Second, Read: func() *int { reads.Add(1); return <-answers },
+			Term: term.Load, Timeout: time.Second, Read: func() *int { reads.Add(1); return <-answers },
 		}
 		assert.Nil(t, m.Get())
 		assert.Zero(t, reads.Load(), "a node that is not the master asks nobody")

@@ -75,11 +75,11 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 	if err != nil {
 		return Caught{}, err
 	}
-	return judge(bug, output)
+	return classify(bug, output)
 }
 
-// judge decides whether the output of a mutant's test is a catch.
-func judge(bug Bug, output testOutput) (Caught, error) {
+// classify decides whether the output of a mutant's test is a catch.
+func classify(bug Bug, output testOutput) (Caught, error) {
 	switch {
 	case output.passed:
 		return Caught{}, fmt.Errorf("NOT CAUGHT: %s passes although %s (%s)", bug.Run, bug.What, bug.Rule)

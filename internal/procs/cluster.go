@@ -41,7 +41,7 @@ type Options struct {
 	// Token, if set, is sent with each request. TLS is the client's configuration; nil means plain HTTP.
 	Token string
 	TLS   *tls.Config
-	// ReadyWithin bounds each start; 0: Patience.
+	// ReadyWithin bounds each start; 0: Timeout.
 	ReadyWithin time.Duration
 }
 
@@ -66,14 +66,14 @@ func Build(dir string) (string, error) {
 // diskTypes and racks are given out in turn.
 var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 
-// Patience bounds waits for events that must happen. It is long because a slow machine can stall a process or a sync
+// Timeout bounds waits for events that must happen. It is long because a slow machine can stall a process or a sync
 // for seconds.
-const Patience = 2 * time.Minute
+const Timeout = 2 * time.Minute
 
 // prepare makes a cluster whose nodes have addresses and do not run yet.
 func prepare(opt Options) (*Cluster, error) {
 	if opt.ReadyWithin == 0 {
-		opt.ReadyWithin = Patience
+		opt.ReadyWithin = Timeout
 	}
 	c := &Cluster{opt: opt, client: &http.Client{Timeout: time.Minute, Transport: opt.transport()}}
 	c.quick = &http.Client{Timeout: 5 * time.Second, Transport: c.client.Transport}
@@ -254,7 +254,7 @@ func (c *Cluster) Get(n *Node, path string, into any) error { return c.get(c.cli
 
 // Soon retries Get until it succeeds, for example across an election.
 func (c *Cluster) Soon(n *Node, path string, into any) (err error) {
-	Until(Patience, func() bool {
+	Until(Timeout, func() bool {
 		err = c.Get(n, path, into)
 		return err == nil
 	})
@@ -287,7 +287,7 @@ func Until(within time.Duration, so func() bool) bool {
 // that is not nil; any status but 2xx is an error with the answer in it. As long as there
 // is no master to answer, it is sent again.
 func (c *Cluster) Do(n *Node, method, path string, header http.Header, body string, into any) (err error) {
-	Until(Patience, func() bool {
+	Until(Timeout, func() bool {
 		var status int
 		status, err = c.once(n, method, path, header, body, into)
 		return status != http.StatusServiceUnavailable

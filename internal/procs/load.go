@@ -194,7 +194,7 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 	w.puts++
 	key := fmt.Sprintf("%d-%d-%d", w.load.seed, w.number, w.puts)
 	began := time.Now()
-	for time.Since(began) < Patience {
+	for time.Since(began) < Timeout {
 		n := w.load.nodes[w.random.IntN(len(w.load.nodes))]
 		if !n.Running() {
 			time.Sleep(time.Millisecond)
@@ -229,7 +229,7 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 		}
 		return want[status]
 	}
-	w.load.fail("%s %s: no answer in %v", method, f.path, Patience)
+	w.load.fail("%s %s: no answer in %v", method, f.path, Timeout)
 	return false
 }
 
@@ -299,15 +299,15 @@ func (l *Load) Verify() error {
 
 // verify checks one path. It retries while the file's only copy is unreadable.
 func (w *writer) verify(n *Node, f *file) (err error) {
-	Until(Patience, func() bool {
+	Until(Timeout, func() bool {
 		var again bool
-		again, err = w.look(n, f)
+		again, err = w.readBack(n, f)
 		return !again
 	})
 	return err
 }
 
-func (w *writer) look(n *Node, f *file) (again bool, err error) {
+func (w *writer) readBack(n *Node, f *file) (again bool, err error) {
 	resp, err := w.client.Get(n.URL() + "/files" + f.path)
 	if err != nil {
 		return false, fmt.Errorf("GET %s through %s: %w", f.path, n, err)

@@ -135,7 +135,7 @@ func checkImports(t *Tree) []Violation {
 		}
 		for _, spec := range f.ast.Imports {
 			target := strings.Trim(spec.Path.Value, `"`)
-			if text := t.judgeImport(f, l, target); text != "" {
+			if text := t.importProblem(f, l, target); text != "" {
 				found = append(found, Violation{Path: f.path, Line: t.line(spec.Pos()), Text: text})
 			}
 		}
@@ -143,11 +143,11 @@ func checkImports(t *Tree) []Violation {
 	return found
 }
 
-// judgeImport returns why an import is not allowed, or "".
-func (t *Tree) judgeImport(f *file, l layer, target string) string {
+// importProblem returns why an import is not allowed, or "".
+func (t *Tree) importProblem(f *file, l layer, target string) string {
 	inner, ours := strings.CutPrefix(target, module+"/")
 	if !ours {
-		return judgeOutside(f, l, target)
+		return externalImportProblem(f, l, target)
 	}
 	switch {
 	case inner == f.dir: // an external test of its own package
@@ -181,9 +181,9 @@ func isComposition(dir string) bool {
 	return dir == "actors" || under(dir, "actors/simtest") || under(dir, "actors/edge")
 }
 
-// judgeOutside says what is wrong with an import from outside the module. Tests may use any library, but not one in
-// their layer's never list.
-func judgeOutside(f *file, l layer, target string) string {
+// externalImportProblem says what is wrong with an import from outside the module. Tests may use any library, but not
+// one in their layer's never list.
+func externalImportProblem(f *file, l layer, target string) string {
 	if !strings.Contains(strings.SplitN(target, "/", 2)[0], ".") {
 		return "" // standard library
 	}

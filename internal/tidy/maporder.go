@@ -76,7 +76,7 @@ func (y *typed) mapOrder(dir string) []Violation {
 		Defs: make(map[*ast.Ident]types.Object),
 	}
 	_, files := y.check(dir, info)
-	j := &orderJudge{
+	j := &orderChecker{
 		tree: y.tree, info: info, bodies: make(map[types.Object]*ast.FuncDecl), sending: make(map[*ast.FuncDecl]bool),
 	}
 	for _, f := range files {
@@ -97,8 +97,8 @@ func (y *typed) mapOrder(dir string) []Violation {
 	return found
 }
 
-// orderJudge knows the functions of one package.
-type orderJudge struct {
+// orderChecker knows the functions of one package.
+type orderChecker struct {
 	tree    *Tree
 	info    *types.Info
 	bodies  map[types.Object]*ast.FuncDecl
@@ -106,7 +106,7 @@ type orderJudge struct {
 }
 
 // function finds the ranges over maps in fn whose order becomes visible.
-func (j *orderJudge) function(f *file, fn *ast.FuncDecl) []Violation {
+func (j *orderChecker) function(f *file, fn *ast.FuncDecl) []Violation {
 	var found []Violation
 	ast.Inspect(fn.Body, func(n ast.Node) bool {
 		loop, ok := n.(*ast.RangeStmt)
@@ -132,7 +132,7 @@ func (j *orderJudge) function(f *file, fn *ast.FuncDecl) []Violation {
 }
 
 // overMap reports whether x is a map, or maps.Keys, Values or All of one.
-func (j *orderJudge) overMap(f *file, x ast.Expr) bool {
+func (j *orderChecker) overMap(f *file, x ast.Expr) bool {
 	if call, ok := x.(*ast.CallExpr); ok {
 		pkg, name, imported := f.selected(call.Fun)
 		return imported && pkg == "maps" && hasWord("Keys Values All", name)
@@ -146,7 +146,7 @@ func (j *orderJudge) overMap(f *file, x ast.Expr) bool {
 }
 
 // sends reports whether a call in n sends, directly or through this package.
-func (j *orderJudge) sends(n ast.Node) bool {
+func (j *orderChecker) sends(n ast.Node) bool {
 	found := false
 	ast.Inspect(n, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
@@ -182,7 +182,7 @@ func sendsByName(name string, args int) bool {
 	return args > 0 && hasWord(sends, name)
 }
 
-func (j *orderJudge) functionSends(fn *ast.FuncDecl) bool {
+func (j *orderChecker) functionSends(fn *ast.FuncDecl) bool {
 	if known, ok := j.sending[fn]; ok {
 		return known
 	}

@@ -248,7 +248,7 @@ func (d *Dir) emptyTmp() error {
 // hasData returns the name of a file in the directories of the layout, or "".
 func (d *Dir) hasData() (string, error) {
 	for _, dir := range layout() {
-		names, err := files.ListIfThere(d.FS, dir)
+		names, err := files.ListIfExists(d.FS, dir)
 		if err != nil {
 			return "", err
 		}

@@ -48,7 +48,7 @@ func lostBeginning(fsys vfs.FS) (what string, err error) {
 		dirs = append(dirs, files.TierDir(tier))
 	}
 	for _, dir := range dirs {
-		names, err := files.ListIfThere(fsys, dir)
+		names, err := files.ListIfExists(fsys, dir)
 		if err != nil {
 			return "", files.Error(model.CodeUnavailable, "open data directory", dir+"/ cannot be listed", err)
 		}

@@ -37,7 +37,7 @@ func (d *Dir) setAside(random io.Reader) error {
 	}
 	next.Peers = old.Peers
 	d.node = next
-	d.aside, err = weighAside(d.FS, target, old)
+	d.aside, err = countAside(d.FS, target, old)
 	return err
 }
 
@@ -79,12 +79,12 @@ type Aside struct {
 // SetAside returns what this start has set aside, or nil. Later starts do not know it any more.
 func (d *Dir) SetAside() *Aside { return d.aside }
 
-// weighAside counts the volumes in target, including those that an interrupted start has moved there.
-func weighAside(fsys vfs.FS, target string, old NodeFile) (*Aside, error) {
+// countAside counts the volumes in target, including those that an interrupted start has moved there.
+func countAside(fsys vfs.FS, target string, old NodeFile) (*Aside, error) {
 	a := &Aside{Dir: target, Node: old.NodeID, Superseded: old.SupersededBy}
 	for _, tier := range model.Tiers {
 		dir := path.Join(target, files.TierDir(tier))
-		names, err := files.ListIfThere(fsys, dir)
+		names, err := files.ListIfExists(fsys, dir)
 		if err != nil {
 			return nil, files.Error(model.CodeUnavailable, "set superseded data aside", dir+"/ cannot be listed", err)
 		}

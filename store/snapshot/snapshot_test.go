@@ -188,8 +188,8 @@ func TestSnapshot_EveryDamageIsNoticed(t *testing.T) {
 	require.NoError(t, fsys.Rename(name, fileName(2)))
 	_, err = Verify(fsys, 2)
 	storetest.AssertCode(t, model.CodeCorrupt, err, "the state at 1")
-	_, err = Load(fsys, 2, func([]kv.Pair) error { return storetest.ErrBoom })
-	assert.Equal(t, storetest.ErrBoom, err)
+	_, err = Load(fsys, 2, func([]kv.Pair) error { return storetest.ErrInjected })
+	assert.Equal(t, storetest.ErrInjected, err)
 }
 
 func splitBlocks(whole string) []string {

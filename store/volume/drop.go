@@ -47,7 +47,7 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 	return v.leave(op, id, replicaGen, func(vol *volume) error {
 		what := fmt.Sprintf("the copy of volume %d cannot be moved to quarantine/", id)
 		for _, tier := range model.Tiers {
-			if tier != vol.tier && !v.lies(tier, id) {
+			if tier != vol.tier && !v.hasFileIn(tier, id) {
 				continue
 			}
 			if err := v.prepareAside(tier, id, reason); err != nil {
@@ -110,8 +110,8 @@ func (v *Store) remove(vol *volume) {
 	v.handles.forget(vol)
 }
 
-// lies reports whether a tier's directory has a file of the volume.
-func (v *Store) lies(tier model.Tier, id model.VolumeID) bool {
+// hasFileIn reports whether a tier's directory has a file of the volume.
+func (v *Store) hasFileIn(tier model.Tier, id model.VolumeID) bool {
 	for _, ext := range []string{extVol, extMeta, extAside} {
 		if _, err := v.fs.Stat(copyName(tier, id, ext)); err == nil {
 			return true

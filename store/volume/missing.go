@@ -23,7 +23,7 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 				"put it back, then start this node again", files.VolumesDir)
 	}
 	states := v.States()
-	first, _ := slices.BinarySearchFunc(states, v.lookedAt.Load(), func(s State, after uint64) int {
+	first, _ := slices.BinarySearchFunc(states, v.lastChecked.Load(), func(s State, after uint64) int {
 		if uint64(s.ID) <= after {
 			return -1
 		}
@@ -31,7 +31,7 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 	})
 	for i := range min(most, len(states)) {
 		s := &states[(first+i)%len(states)]
-		v.lookedAt.Store(uint64(s.ID))
+		v.lastChecked.Store(uint64(s.ID))
 		if !s.Broken && v.filesMissing(s) {
 			missing = append(missing, s.ID)
 		}

@@ -141,7 +141,7 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 		return files.Error(model.CodeUnavailable,
 			op, fmt.Sprintf("volume %d cannot be cut to %d bytes", vol.id, start), err)
 	}
-	if err := harden(f, durable, start); err != nil {
+	if err := rewriteAndSync(f, durable, start); err != nil {
 		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be made durable", vol.id), err)
 	}
 	vol.publish(start, start, "")
@@ -165,9 +165,9 @@ func (v *volume) rescan(f vfs.File) (uint64, error) {
 	return v.meta.intactEnd(f, size, from)
 }
 
-// harden rewrites [from,to) unchanged and syncs. Readable bytes may exist only in the page cache, because a failed sync
-// marks its pages clean. Only a new write makes them dirty again.
-func harden(f vfs.File, from, to uint64) error {
+// rewriteAndSync rewrites [from,to) unchanged and syncs. Readable bytes may exist only in the page cache, because a
+// failed sync marks its pages clean. Only a new write makes them dirty again.
+func rewriteAndSync(f vfs.File, from, to uint64) error {
 	buf := make([]byte, min(files.WindowBytes, to-from))
 	for from < to {
 		p := buf[:min(uint64(len(buf)), to-from)]
@@ -235,7 +235,7 @@ func (v *Store) makeDurable(vol *volume) (end, watermark uint64, err error) {
 		return 0, 0, errors.Join(err, f.Close())
 	}
 	watermark = min(vol.meta.watermark, end)
-	if harden(f, watermark, end) == nil {
+	if rewriteAndSync(f, watermark, end) == nil {
 		watermark = end
 	}
 	return end, watermark, f.Close()

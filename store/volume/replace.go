@@ -99,7 +99,7 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	if err := errors.Join(v.fs.Rename(r.name, in), v.fs.SyncDir(files.TierDir(vol.tier))); err != nil {
 		return nil, files.Error(model.CodeUnavailable, op, what, err)
 	}
-	if err := v.giveWay(vol, reason); err != nil {
+	if err := v.quarantineReplaced(vol, reason); err != nil {
 		return nil, err
 	}
 	vol.meta.sealedEnd, vol.meta.watermark = r.end, r.end
@@ -115,8 +115,8 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	return digest, files.Error(model.CodeUnavailable, op, what, v.fs.SyncDir(files.TierDir(vol.tier)))
 }
 
-// giveWay moves the copy that vol replaces to quarantine.
-func (v *Store) giveWay(vol *volume, reason string) error {
+// quarantineReplaced moves the copy that vol replaces to quarantine.
+func (v *Store) quarantineReplaced(vol *volume, reason string) error {
 	const op = "replace copy"
 	state, here := v.State(vol.id)
 	if !here {

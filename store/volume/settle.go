@@ -40,7 +40,7 @@ func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
 	}
 	// Bytes found after a restart may never have reached the disk.
 	if state.Watermark < state.End {
-		if err := harden(f, state.Watermark, state.End); err != nil {
+		if err := rewriteAndSync(f, state.Watermark, state.End); err != nil {
 			return 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be made durable", id), err)
 		}
 		vol.publish(state.End, state.End, state.Damage)

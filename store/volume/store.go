@@ -43,7 +43,7 @@ type Store struct {
 	handles *handleCache
 
 	replacements uint64        // started since Open
-	lookedAt     atomic.Uint64 // the last copy that MissingFiles looked at
+	lastChecked  atomic.Uint64 // the last copy that MissingFiles looked at
 
 	damagedReads atomic.Uint64
 

@@ -143,7 +143,8 @@ func TestVolume_AReadTellsDamageFromBehindFromMissing(t *testing.T) {
 	})
 	assert.Equal(t, 1, found)
 	storetest.AssertCode(t, model.CodeCorrupt, err, "damaged places: 1", fmt.Sprint(small.Offset))
-	assert.ErrorIs(t, v.Scan(4, func(uint64, Record, Placed) error { return storetest.ErrBoom }), storetest.ErrBoom)
+	assert.ErrorIs(t, v.Scan(4, func(uint64, Record, Placed) error { return storetest.ErrInjected }),
+		storetest.ErrInjected)
 }
 
 func TestVolume_ReopenTruncatesTheTornTail(t *testing.T) {

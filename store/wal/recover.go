@@ -70,7 +70,7 @@ func (r *recoverer) run() error {
 	if err := r.openSegments(); err != nil {
 		return err
 	}
-	void, live := splitVoid(r.open)
+	void, live := splitSuperseded(r.open)
 	for i, s := range live {
 		if err := r.readSegment(s, i == 0, i == len(live)-1); err != nil {
 			return err
@@ -83,7 +83,7 @@ func (r *recoverer) run() error {
 	}
 	r.w.segments = live
 	if r.w.opt.ReadOnly {
-		return r.asItIs(void)
+		return r.finishReadOnly(void)
 	}
 	for _, s := range void {
 		if err := r.remove(s); err != nil {
@@ -93,8 +93,8 @@ func (r *recoverer) run() error {
 	return r.renew()
 }
 
-// asItIs finishes a read-only recovery.
-func (r *recoverer) asItIs(void []*segment) error {
+// finishReadOnly finishes a read-only recovery.
+func (r *recoverer) finishReadOnly(void []*segment) error {
 	r.w.poisoned = errReadOnly
 	if len(r.w.segments) == 0 {
 		r.w.index.reset(0, 0)
@@ -157,8 +157,8 @@ func damaged(name string, offset int64, err error) error {
 		"%s is damaged at byte %d, and entries there were durable: %w. "+DamagedHelp, name, offset, err)
 }
 
-// splitVoid separates the segments that a newer one supersedes.
-func splitVoid(segments []*segment) (void, live []*segment) {
+// splitSuperseded separates the segments that a newer one supersedes.
+func splitSuperseded(segments []*segment) (void, live []*segment) {
 	lowest := uint64(math.MaxUint64) // lowest sequence that a newer segment supersedes
 	for _, s := range slices.Backward(segments) {
 		if s.seq >= lowest {
@@ -354,7 +354,7 @@ func indexFrameMagic(p []byte) int {
 // HoldsEntries reports whether log/ holds anything. A member's log starts after a snapshot, so a segment's name usually
 // answers that. Only a log that starts at index 1 is read.
 func HoldsEntries(fsys vfs.FS) (bool, error) {
-	names, err := files.ListIfThere(fsys, files.LogDir)
+	names, err := files.ListIfExists(fsys, files.LogDir)
 	if err != nil {
 		return false, files.Error(model.CodeUnavailable, "open log", "log/ cannot be listed", err)
 	}

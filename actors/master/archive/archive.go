@@ -38,16 +38,16 @@ type Archive struct {
 	items   map[string]rules.Item // by path, as the rows have them
 	listed  bool
 
-	task    *task        // nil: nothing is under way
-	read    *journalRead // the newest read of the log
-	gone    uint64       // the log is known to have been truncated up to here
-	covers  uint64       // the archive is complete up to this log index
-	coverAt time.Time    // when the archive was last up to date
-	written int64        // of the newest item, in Unix milliseconds
-	newest  time.Time    // when the newest checkpoint was complete; zero: by an earlier master
-	failure string
-	told    bool // the failure was logged
-	backups []*backupWait
+	task          *task        // nil: nothing is under way
+	read          *journalRead // the newest read of the log
+	gone          uint64       // the log is known to have been truncated up to here
+	covers        uint64       // the archive is complete up to this log index
+	coverAt       time.Time    // when the archive was last up to date
+	written       int64        // of the newest item, in Unix milliseconds
+	newest        time.Time    // when the newest checkpoint was complete; zero: by an earlier master
+	failure       string
+	failureLogged bool // the failure was logged
+	backups       []*backupWait
 }
 
 // task is the work in progress. Only one task runs at a time.
@@ -58,8 +58,8 @@ type task struct {
 	write *fileWrite
 }
 
-// stepPatience is the timeout of one step. After it, the task starts over.
-const stepPatience = 15 * time.Second
+// stepTimeout is the timeout of one step. After it, the task starts over.
+const stepTimeout = 15 * time.Second
 
 // maxRetires bounds the files that are deleted in one round.
 const maxRetires = 64
@@ -133,7 +133,7 @@ func (a *Archive) onDue(ctx *runtime.Context) {
 	a.sweepBackups(ctx)
 	switch {
 	case a.cfg.Every <= 0:
-	case a.task != nil && ctx.Now().Sub(a.task.since) > stepPatience:
+	case a.task != nil && ctx.Now().Sub(a.task.since) > stepTimeout:
 		a.fail(ctx, "it got no answer in time")
 	case a.task == nil && !a.listed:
 		a.list(ctx, "")
@@ -161,10 +161,10 @@ func (a *Archive) fail(ctx *runtime.Context, why string) {
 		what = a.task.what
 	}
 	a.task, a.listed, a.failure = nil, false, what+": "+why
-	if !a.told {
+	if !a.failureLogged {
 		ctx.Log().Warn("the archive of the catalog is not up to date; a recovery would miss the latest changes",
 			"step", what, "reason", why)
-		a.told = true
+		a.failureLogged = true
 	}
 }
 
@@ -260,7 +260,7 @@ func (a *Archive) retire(ctx *runtime.Context, items []rules.Item) {
 // covered stores up to which index the archive goes, and sends it to the coordinator, which drops a volume only when a
 // recovery would not need it.
 func (a *Archive) covered(ctx *runtime.Context, index uint64, at time.Time) {
-	a.failure, a.told = "", false
+	a.failure, a.failureLogged = "", false
 	a.covers, a.coverAt = max(a.covers, index), at
 	ctx.Send(ctx.Runtime().Local(a.cfg.CoordinatorPath),
 		&messages.JournalCovers{Index: a.covers, Generation: a.cfg.Generation})

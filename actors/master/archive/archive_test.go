@@ -38,17 +38,17 @@ func TestArchive_CountsTheLagFromWhatAnEarlierMasterHasWritten(t *testing.T) {
 	r.Start("a", "archive", func() runtime.Actor { return New(cfg) })
 	r.World.Run(2 * time.Second) // its first look; the log says nothing, so nothing is written
 
-	var told *messages.DescribeArchiveReply
+	var reply *messages.DescribeArchiveReply
 	r.Spawn("a", "asker", func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *actor.Started:
 			ctx.Request(ctx.Runtime().Local("archive"), &messages.DescribeArchive{Header: &messages.Header{}})
 		case *messages.DescribeArchiveReply:
-			told = m
+			reply = m
 		}
 	})
 	r.World.Run(time.Second)
-	require.NotNil(t, told)
-	assert.Equal(t, item.Index, told.CheckpointIndex)
-	assert.GreaterOrEqual(t, time.Duration(told.LagMs)*time.Millisecond, behind)
+	require.NotNil(t, reply)
+	assert.Equal(t, item.Index, reply.CheckpointIndex)
+	assert.GreaterOrEqual(t, time.Duration(reply.LagMs)*time.Millisecond, behind)
 }

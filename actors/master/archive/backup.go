@@ -12,19 +12,19 @@ import (
 
 // backupWait is a request for a snapshot of the catalog as it is now.
 type backupWait struct {
-	to      *actor.PID
-	header  *messages.Header
-	number  uint64
-	index   uint64 // that the snapshot must include; 0 while ReadIndex is pending
-	since   time.Time
-	askedAt time.Time
+	to          *actor.PID
+	header      *messages.Header
+	number      uint64
+	index       uint64 // that the snapshot must include; 0 while ReadIndex is pending
+	since       time.Time
+	requestedAt time.Time
 }
 
 // Limits of backups.
 const (
-	maxBackups     = 16
-	backupPatience = 25 * time.Second
-	backupAgain    = 2 * time.Second // retry interval
+	maxBackups    = 16
+	backupTimeout = 25 * time.Second
+	backupAgain   = 2 * time.Second // retry interval
 )
 
 // onPrepareBackup gets a read index first, so that the backup includes every write acknowledged before the request.
@@ -38,12 +38,12 @@ func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBacku
 	a.number++
 	b := &backupWait{to: ctx.Sender(), header: m.Header, number: a.number, since: ctx.Now()}
 	a.backups = append(a.backups, b)
-	a.askBackup(ctx, b)
+	a.advanceBackup(ctx, b)
 }
 
-// askBackup requests the backup's read index, or a snapshot once the index is known.
-func (a *Archive) askBackup(ctx *runtime.Context, b *backupWait) {
-	b.askedAt = ctx.Now()
+// advanceBackup requests the backup's read index, or a snapshot once the index is known.
+func (a *Archive) advanceBackup(ctx *runtime.Context, b *backupWait) {
+	b.requestedAt = ctx.Now()
 	log := ctx.Runtime().Local(a.cfg.LogPath)
 	if b.index == 0 {
 		ctx.Request(log, &messages.ReadIndex{Header: &messages.Header{Request: b.number}})
@@ -56,7 +56,7 @@ func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply
 	for _, b := range a.backups {
 		if b.number == m.Header.GetRequest() && b.index == 0 && m.Error == nil {
 			b.index = max(m.Index, 1)
-			a.askBackup(ctx, b)
+			a.advanceBackup(ctx, b)
 		}
 	}
 }
@@ -88,15 +88,15 @@ func (a *Archive) sweepBackups(ctx *runtime.Context) {
 	now := ctx.Now()
 	kept := a.backups[:0:0]
 	for _, b := range a.backups {
-		if now.Sub(b.since) > backupPatience {
+		if now.Sub(b.since) > backupTimeout {
 			a.answerBackup(ctx, b, nil,
 				model.Errorf(model.CodeUnavailable, "backup",
-					"no snapshot of the catalog was taken within %v; try again", backupPatience))
+					"no snapshot of the catalog was taken within %v; try again", backupTimeout))
 			continue
 		}
 		kept = append(kept, b)
-		if now.Sub(b.askedAt) >= backupAgain {
-			a.askBackup(ctx, b)
+		if now.Sub(b.requestedAt) >= backupAgain {
+			a.advanceBackup(ctx, b)
 		}
 	}
 	a.backups = kept

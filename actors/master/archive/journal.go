@@ -86,7 +86,7 @@ func (a *Archive) worth(entries []*messages.LogEntry) bool {
 	for _, e := range entries {
 		bytes += len(e.Data)
 		cmd := &messages.Command{}
-		if e.Kind == 0 && len(e.Data) > 0 && proto.Unmarshal(e.Data, cmd) == nil && rules.Matters(cmd) {
+		if e.Kind == 0 && len(e.Data) > 0 && proto.Unmarshal(e.Data, cmd) == nil && rules.UserVisible(cmd) {
 			return true
 		}
 	}

@@ -13,11 +13,11 @@ import (
 // fileWrite is an archive file being written. It takes the normal write path: get a tier 1 volume, append to all
 // members, commit to the log. The record includes its path, so a recovery finds it without the log.
 type fileWrite struct {
-	item    rules.Item
-	body    []byte
-	number  uint64 // of the grant and of the record
-	members []string
-	then    func(*runtime.Context)
+	item     rules.Item
+	body     []byte
+	number   uint64 // of the grant and of the record
+	replicas []string
+	then     func(*runtime.Context)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -56,7 +56,7 @@ func (a *Archive) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			a.fail(ctx, g.Error.Message)
 			continue
 		}
-		w.members = g.Members
+		w.replicas = g.Members
 		a.task.since = ctx.Now()
 		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), a.cfg.VolumePath(g.Volume, g.Generation)),
 			&messages.AppendRecords{
@@ -82,7 +82,7 @@ func (a *Archive) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 			a.fail(ctx, item.Error.Message)
 			continue
 		case !item.Durable ||
-			slices.ContainsFunc(w.members, func(node string) bool { return !slices.Contains(item.DurableOn, node) }):
+			slices.ContainsFunc(w.replicas, func(node string) bool { return !slices.Contains(item.DurableOn, node) }):
 			a.fail(ctx, "not every member of the volume has it on its disk")
 			continue
 		}

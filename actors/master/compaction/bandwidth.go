@@ -5,9 +5,9 @@ import (
 	"tiercel/messages"
 )
 
-// askBandwidth asks whether an extent may be read now. Without a job there is no bandwidth, and the next pass tries
+// requestBandwidth asks whether an extent may be read now. Without a job there is no bandwidth, and the next pass tries
 // again.
-func (c *Compactor) askBandwidth(ctx *runtime.Context, m *move) {
+func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
 	if c.job == nil {
 		c.end(ctx, m)
 		return
@@ -34,5 +34,5 @@ func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGrant
 func (c *Compactor) admitted(ctx *runtime.Context, m *move) {
 	m.began = ctx.Now()
 	c.readNext(ctx, m)
-	c.goOn(ctx)
+	c.advance(ctx)
 }

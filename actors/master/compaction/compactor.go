@@ -29,23 +29,23 @@ type Config struct {
 // Compactor is the actor. It does not retry a failed move: the next pass finds the extent again.
 type Compactor struct {
 	propose.Proposer
-	cfg     Config
-	next    uint64 // number of the newest request
-	lookup  uint64 // number of the newest lookup of the rows
-	applied uint64 // applied index of that lookup; a pass reads at or above it
-	cluster *messages.ClusterRow
-	nodes   []string // workers, in order
-	workers []*messages.WorkerRow
-	job     *messages.JobRow // the compaction job, as the rows have it; nil: none
-	rows    map[uint64]*messages.VolumeRow
-	ids     []uint64             // of retiring volumes, in order
-	asked   map[uint64]time.Time // RetireVolume and DropVolume under way, by volume
+	cfg        Config
+	next       uint64 // number of the newest request
+	lookup     uint64 // number of the newest lookup of the rows
+	applied    uint64 // applied index of that lookup; a pass reads at or above it
+	cluster    *messages.ClusterRow
+	nodes      []string // workers, in order
+	workers    []*messages.WorkerRow
+	job        *messages.JobRow // the compaction job, as the rows have it; nil: none
+	rows       map[uint64]*messages.VolumeRow
+	ids        []uint64             // of retiring volumes, in order
+	proposedAt map[uint64]time.Time // RetireVolume and DropVolume under way, by volume
 
-	pass   *pass
-	rest   time.Time       // earliest start of the next pass
-	barren int             // consecutive passes that moved nothing
-	told   map[uint64]bool // versions of the unreadable files already logged
-	short  map[string]bool // workers whose disk is short of space
+	pass             *pass
+	rest             time.Time       // earliest start of the next pass
+	idlePasses       int             // consecutive passes that moved nothing
+	loggedUnreadable map[uint64]bool // versions of the unreadable files already logged
+	short            map[string]bool // workers whose disk is short of space
 }
 
 // Intervals of the compactor.
@@ -62,7 +62,7 @@ type due struct{}
 func New(cfg Config) *Compactor {
 	return &Compactor{
 		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow),
-		asked: make(map[uint64]time.Time), told: make(map[uint64]bool),
+		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
 		short: make(map[string]bool),
 	}
 }
@@ -142,12 +142,12 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 			c.job = job
 		}
 	}
-	c.judge(ctx, s.Volumes)
+	c.planVolumes(ctx, s.Volumes)
 }
 
-// judge retires the volumes that are worth compacting, drops the empty retiring ones, and starts a pass over the other
-// retiring ones.
-func (c *Compactor) judge(ctx *runtime.Context, rows []*messages.VolumeRow) {
+// planVolumes retires the volumes that are worth compacting, drops the empty retiring ones, and starts a pass over the
+// other retiring ones.
+func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow) {
 	rows = rules.Keeping(rows, license.Of(c.cluster.GetLicense()).SingleCopyTiers()) // none would lose copies
 	clear(c.rows)
 	c.ids = c.ids[:0]
@@ -216,12 +216,12 @@ func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) 
 func (c *Compactor) once(
 	ctx *runtime.Context, volume uint64, what string, cmd *messages.Command, then func(*runtime.Context),
 ) {
-	if since, already := c.asked[volume]; already && ctx.Now().Sub(since) < compactSteps {
+	if since, already := c.proposedAt[volume]; already && ctx.Now().Sub(since) < compactSteps {
 		return
 	}
-	c.asked[volume] = ctx.Now()
+	c.proposedAt[volume] = ctx.Now()
 	c.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(c.asked, volume) // the next read of the rows shows the outcome
+		delete(c.proposedAt, volume) // the next read of the rows shows the outcome
 		if o.Dropped {
 			return
 		}

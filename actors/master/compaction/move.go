@@ -35,7 +35,7 @@ type move struct {
 	tier     uint32
 	sources  []string // copies that have not been tried
 	body     []byte
-	members  []string // that must hold it
+	replicas []string // that must hold it
 	proven   []string // members that have fsynced it
 	extent   *messages.Extent
 	proposal uint64
@@ -51,7 +51,7 @@ func (c *Compactor) start(ctx *runtime.Context, n *messages.NamedExtent) {
 	c.pass.moves = append(c.pass.moves, m)
 	c.pass.bytes += n.Extent.BodyBytes
 	c.to(ctx, m, moveWaiting)
-	c.askBandwidth(ctx, m)
+	c.requestBandwidth(ctx, m)
 }
 
 // sourcesOf returns the copies to read from: verified ones first (local, then on healthy workers, then the rest), and
@@ -97,7 +97,7 @@ func (c *Compactor) readNext(ctx *runtime.Context, m *move) {
 		if c.pass != nil {
 			c.pass.failed[m.named.Extent.Volume]++
 		}
-		c.tellUnread(ctx, m)
+		c.reportUnreadable(ctx, m)
 		c.end(ctx, m)
 		return
 	}
@@ -109,9 +109,9 @@ func (c *Compactor) readNext(ctx *runtime.Context, m *move) {
 	})
 }
 
-// tellUnread reports a file with an extent that no copy can provide. It notifies the job in each pass, and logs an
-// error once.
-func (c *Compactor) tellUnread(ctx *runtime.Context, m *move) {
+// reportUnreadable reports a file with an extent that no copy can provide. It notifies the job in each pass, and logs
+// an error once.
+func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	at := m.named
 	if !rules.Damaged(c.rows[at.Extent.Volume]) {
 		return
@@ -119,11 +119,11 @@ func (c *Compactor) tellUnread(ctx *runtime.Context, m *move) {
 	ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), &messages.FileUnread{
 		Volume: at.Extent.Volume, Tenant: at.Tenant, Path: at.Path, Version: at.Version,
 	})
-	if !c.told[at.Version] {
-		if len(c.told) >= maxTold {
-			clear(c.told)
+	if !c.loggedUnreadable[at.Version] {
+		if len(c.loggedUnreadable) >= maxLoggedUnreadable {
+			clear(c.loggedUnreadable)
 		}
-		c.told[at.Version] = true
+		c.loggedUnreadable[at.Version] = true
 		ctx.Log().Error("a piece of a file has no readable copy; delete the file or store it again",
 			"tenant", at.Tenant, "path", at.Path, "version", at.Version, "volume", at.Extent.Volume,
 			"offset", at.Extent.Offset)
@@ -168,7 +168,7 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			c.end(ctx, m) // there is no room now; the next pass tries again
 			continue
 		}
-		m.members = g.Members
+		m.replicas = g.Members
 		c.to(ctx, m, moveAppending)
 		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), c.cfg.VolumePath(g.Volume, g.Generation)),
 			&messages.AppendRecords{
@@ -199,7 +199,7 @@ func (c *Compactor) onAppended(ctx *runtime.Context, r *messages.AppendRecordsRe
 // proceed commits once every member has fsynced the new record, even if the tier requires less of a write: the old
 // copies, which will be dropped, were complete and durable.
 func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
-	if slices.ContainsFunc(m.members, func(node string) bool { return !slices.Contains(m.proven, node) }) {
+	if slices.ContainsFunc(m.replicas, func(node string) bool { return !slices.Contains(m.proven, node) }) {
 		c.prove(ctx, m)
 		return
 	}
@@ -220,7 +220,7 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 // prove requests the watermarks of the members that have not confirmed the record.
 func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 	c.to(ctx, m, moveProving)
-	for _, node := range m.members {
+	for _, node := range m.replicas {
 		if !slices.Contains(m.proven, node) {
 			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.WorkerPath), &messages.ReportVolumes{
 				Header: &messages.Header{
@@ -242,7 +242,7 @@ func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply)
 		if v.Volume == m.extent.Volume && v.Generation == m.extent.Generation &&
 			v.Watermark >= m.extent.Offset+m.extent.RecordBytes && !slices.Contains(m.proven, r.Node) {
 			m.proven = append(slices.Clone(m.proven), r.Node)
-			if len(m.proven) >= len(m.members) {
+			if len(m.proven) >= len(m.replicas) {
 				c.proceed(ctx, m)
 			}
 		}

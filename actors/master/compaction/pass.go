@@ -13,9 +13,9 @@ const (
 	passRows  = 256      // rows of the catalog in one page
 	passMoves = 64       // extents on their way at once
 	passBytes = 64 << 20 // of their content
-	// Timeouts: movePatience from a move's grant until all members have the extent, stepLimit for one reply.
-	movePatience = 15 * time.Second
-	stepLimit    = 10 * time.Second
+	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
+	moveTimeout = 15 * time.Second
+	stepLimit   = 10 * time.Second
 	// passWaiting is how many moves wait for bandwidth at once, each for at most waitLimit. Then the next pass asks
 	// again.
 	passWaiting = 4
@@ -24,8 +24,8 @@ const (
 	// to passRestMax.
 	passRest    = 5 * time.Second
 	passRestMax = time.Minute
-	// maxTold limits how many unreadable files are remembered in order to log each only once.
-	maxTold = 10_000
+	// maxLoggedUnreadable limits how many unreadable files are remembered in order to log each only once.
+	maxLoggedUnreadable = 10_000
 	// passFailures is the number of unreadable extents after which a pass skips a volume, so that its timeouts do not
 	// delay the other volumes.
 	passFailures = 64
@@ -33,39 +33,39 @@ const (
 
 // pass is one walk over the catalog. It moves the extents of a fixed set of volumes, a bounded number at a time.
 type pass struct {
-	volumes []uint64 // that are being emptied
-	after   string   // where the next page begins
-	page    uint64   // request of the page under way, 0: none
-	pageAt  time.Time
-	ended   bool // the last page has come
-	found   []*messages.NamedExtent
-	moves   []*move        // under way, oldest first
-	bytes   uint64         // of their content
-	any     bool           // something was found
-	moved   int            // extents whose new place is in the log
-	going   bool           // goOn is running
-	failed  map[uint64]int // extents that could not be read, by volume
+	volumes   []uint64 // that are being emptied
+	after     string   // where the next page begins
+	page      uint64   // request of the page under way, 0: none
+	pageAt    time.Time
+	ended     bool // the last page has come
+	found     []*messages.NamedExtent
+	moves     []*move        // under way, oldest first
+	bytes     uint64         // of their content
+	any       bool           // something was found
+	moved     int            // extents whose new place is in the log
+	advancing bool           // advance is running
+	failed    map[uint64]int // extents that could not be read, by volume
 }
 
 // begin starts a pass over the volumes that still hold live extents.
 func (c *Compactor) begin(ctx *runtime.Context, volumes []uint64) {
 	c.pass = &pass{volumes: volumes, failed: make(map[uint64]int)}
-	c.goOn(ctx)
+	c.advance(ctx)
 }
 
-// goOn starts as many moves as the window allows, requests the next page, and ends the pass after the last move.
-func (c *Compactor) goOn(ctx *runtime.Context) {
+// advance starts as many moves as the window allows, requests the next page, and ends the pass after the last move.
+func (c *Compactor) advance(ctx *runtime.Context) {
 	p := c.pass
-	if p == nil || p.going {
+	if p == nil || p.advancing {
 		return
 	}
-	p.going = true // a move may end while it is being started
+	p.advancing = true // a move may end while it is being started
 	for p.room() {
 		n := p.found[0]
 		p.found = p.found[1:]
 		c.start(ctx, n)
 	}
-	p.going = false
+	p.advancing = false
 	switch {
 	case len(p.found) > 0 || p.page != 0:
 	case !p.ended:
@@ -109,7 +109,7 @@ func (c *Compactor) onPage(ctx *runtime.Context, request uint64, m *messages.Fin
 	}
 	p.found, p.after, p.ended = m.Found, m.Next, m.Next == ""
 	p.any = p.any || len(m.Found) > 0
-	c.goOn(ctx)
+	c.advance(ctx)
 }
 
 // endPass ends the pass and schedules the next. If it found no extents, the remaining live bytes belong to manifests
@@ -118,10 +118,10 @@ func (c *Compactor) endPass(ctx *runtime.Context) {
 	p := c.pass
 	c.pass = nil
 	if p.moved > 0 {
-		c.barren = 0
+		c.idlePasses = 0
 	} else {
-		c.rest = ctx.Now().Add(min(passRest<<min(c.barren, 8), passRestMax))
-		c.barren++
+		c.rest = ctx.Now().Add(min(passRest<<min(c.idlePasses, 8), passRestMax))
+		c.idlePasses++
 	}
 	if p.any {
 		return
@@ -150,7 +150,7 @@ func (c *Compactor) sweep(ctx *runtime.Context) {
 			if age >= compactSteps {
 				c.readNext(ctx, m)
 			}
-		case m.step == moveProving && now.Sub(m.began) < movePatience:
+		case m.step == moveProving && now.Sub(m.began) < moveTimeout:
 			if age >= compactProof {
 				c.prove(ctx, m)
 			}
@@ -174,5 +174,5 @@ func (c *Compactor) end(ctx *runtime.Context, m *move) {
 	p.moves = slices.Delete(p.moves, i, i+1)
 	p.bytes -= m.named.Extent.BodyBytes
 	c.Cancel(m.proposal)
-	c.goOn(ctx)
+	c.advance(ctx)
 }

@@ -13,9 +13,9 @@ import (
 	"tiercel/messages"
 )
 
-// judgeReady decides whether this master can serve, and announces a change. It can if its own term is in the catalog
+// updateReady decides whether this master can serve, and announces a change. It can if its own term is in the catalog
 // and every tier has a usable volume or a known reason why it cannot have one, which a write then gets as its error.
-func (c *Coordinator) judgeReady(ctx *runtime.Context) {
+func (c *Coordinator) updateReady(ctx *runtime.Context) {
 	ready, reason := true, ""
 	if c.Cluster.GetTerm() != c.cfg.Term || c.Cluster.GetMaster() != string(ctx.Runtime().Node()) {
 		ready, reason = false, "the master's start is not in the log yet"
@@ -101,8 +101,8 @@ func (c *Coordinator) onAnnounceDue(ctx *runtime.Context) {
 	c.announce(ctx)
 }
 
-// onAsked answers a member that asks for the master.
-func (c *Coordinator) onAsked(ctx *runtime.Context, m *messages.MasterReady) {
+// onMasterQuery answers a member that asks for the master.
+func (c *Coordinator) onMasterQuery(ctx *runtime.Context, m *messages.MasterReady) {
 	from := ctx.Sender()
 	if from == nil {
 		return

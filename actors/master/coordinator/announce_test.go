@@ -48,17 +48,17 @@ func TestCoordinator_ItsWordNamesWhatChangedLatelyAndNoMore(t *testing.T) {
 	*own, *other = nil, nil
 	r.AddRow("w-9", 900)
 	r.World.Run(2 * r.cfg.ReconcileTick)
-	told := 0
+	reported := 0
 	for _, m := range *other {
 		if len(m.Peers) > 0 {
-			told++
+			reported++
 			assert.Equal(t, "w-9", m.Peers[0].Node)
 			assert.Len(t, m.Peers, 1)
 			assert.Less(t, m.RosterAfter, m.Roster)
 		}
 	}
-	assert.GreaterOrEqual(t, told, announcedTimes, "so often, should one be lost")
-	assert.LessOrEqual(t, told, announcedTimes+1, "and not for ever")
+	assert.GreaterOrEqual(t, reported, announcedTimes, "so often, should one be lost")
+	assert.LessOrEqual(t, reported, announcedTimes+1, "and not for ever")
 }
 
 func TestCoordinator_MoreChangesThanOneWordHoldsAreLeftToTheMembers(t *testing.T) {

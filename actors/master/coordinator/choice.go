@@ -67,7 +67,7 @@ func (c *Coordinator) avoid(open []placement.Open, troubled []uint64) []uint64 {
 			continue
 		}
 		for _, o := range open {
-			if c.grants[o.Volume].members[0] == c.grants[bad.Volume].members[0] {
+			if c.grants[o.Volume].replicas[0] == c.grants[bad.Volume].replicas[0] {
 				out = append(out, o.Volume)
 			}
 		}
@@ -76,8 +76,8 @@ func (c *Coordinator) avoid(open []placement.Open, troubled []uint64) []uint64 {
 }
 
 const (
-	// copiesPatience is how long a critical write waits for a volume with more copies that is being created.
-	copiesPatience = time.Second
+	// copiesTimeout is how long a critical write waits for a volume with more copies that is being created.
+	copiesTimeout = time.Second
 	// copiesRest is how long no write waits after that, because the new workers may not be usable.
 	copiesRest = time.Minute
 )
@@ -85,11 +85,11 @@ const (
 // awaitCopies reports whether a critical write should wait, because a volume with more copies will soon replace this
 // one.
 func (c *Coordinator) awaitCopies(now time.Time, volume uint64) bool {
-	if !c.grants[volume].moreComing {
+	if !c.grants[volume].replacementPending {
 		return false
 	}
 	if now.Sub(c.awaited) >= copiesRest {
 		c.awaited = now
 	}
-	return now.Sub(c.awaited) < copiesPatience
+	return now.Sub(c.awaited) < copiesTimeout
 }

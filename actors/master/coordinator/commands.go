@@ -146,7 +146,7 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		if !ok {
 			continue
 		}
-		c.settle(p, o)
+		c.applyQuotaOutcome(p, o)
 		if c.mustWait(p, o) {
 			c.held = append(c.held, o)
 			continue
@@ -184,7 +184,7 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 func admitted(ctx *runtime.Context, m *messages.Commit) []*messages.Command {
 	kept := make([]*messages.Command, 0, len(m.Commands))
 	for _, cmd := range m.Commands {
-		why := refuseAsked(ctx, cmd)
+		why := refuseProposal(ctx, cmd)
 		if why == "" {
 			kept = append(kept, cmd)
 			continue
@@ -197,11 +197,12 @@ func admitted(ctx *runtime.Context, m *messages.Commit) []*messages.Command {
 	return kept
 }
 
-// refuseAsked returns why the sender may not log this command, or "" if it may. Commands of the master are taken from
-// its actors only, which are on this node. Another node cannot forge such a sender (actors/runtime/live/inbound.go).
-func refuseAsked(ctx *runtime.Context, cmd *messages.Command) string {
+// refuseProposal returns why the sender may not log this command, or "" if it may. Commands of the master are taken
+// from its actors only, which are on this node. Another node cannot forge such a sender
+// (actors/runtime/live/inbound.go).
+func refuseProposal(ctx *runtime.Context, cmd *messages.Command) string {
 	if cmd.GetKind() != nil && ctx.Sender().GetAddress() == ctx.Runtime().Address() {
 		return ""
 	}
-	return catalog.RefuseAsked(cmd)
+	return catalog.RefuseProposal(cmd)
 }

@@ -140,7 +140,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 	case announceDue:
 		c.onAnnounceDue(ctx)
 	case *messages.MasterReady:
-		c.onAsked(ctx, m)
+		c.onMasterQuery(ctx, m)
 	case *messages.ReleaseQuota:
 		c.onReleaseQuota(m)
 	case *messages.DescribeReserved:
@@ -166,10 +166,10 @@ func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityRepor
 	c.Space[m.Node] = &placement.Space{Report: m, At: ctx.Now()}
 	ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), m)
 	ctx.Send(ctx.Runtime().Local(c.cfg.CompactionPath), m)
-	c.Suspects.Heard(m.Node, ctx.Now())
+	c.Suspects.MarkAlive(m.Node, ctx.Now())
 	for _, open := range c.usable {
 		for i := range open {
-			if slices.Contains(c.grants[open[i].Volume].members, m.Node) {
+			if slices.Contains(c.grants[open[i].Volume].replicas, m.Node) {
 				open[i].Outstanding = 0
 			}
 		}
@@ -180,5 +180,5 @@ func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityRepor
 		c.newcomers = true
 		ctx.After(newcomersPause, newcomersDue{})
 	}
-	c.judgeReady(ctx)
+	c.updateReady(ctx)
 }

@@ -76,10 +76,10 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 	req := placement.Request{
 		Tier: t, Bytes: m.Bytes, Copies: int(r.Copies), Preference: tier.Preference(c.Cluster.GetTiers(), t),
 	}
-	var judged []placement.Judgement
+	var judged []placement.Evaluation
 	fit, _ := c.withRoom(c.usable[t], &messages.BeginItem{Tier: m.Tier, Bytes: m.Bytes})
 	if i, ok := placement.Choose(fit, nil); ok {
-		r.Chosen = c.grants[fit[i].Volume].members
+		r.Chosen = c.grants[fit[i].Volume].replicas
 		judged = placement.Explain(req, r.Chosen, workers, weights)
 	} else {
 		r.Chosen, judged = placement.Pick(req, workers, weights)

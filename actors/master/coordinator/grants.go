@@ -10,9 +10,9 @@ import (
 
 // grant is what a write has to know of its volume.
 type grant struct {
-	generation uint64
-	members    []string
-	moreComing bool // a volume with more copies will soon replace it
+	generation         uint64
+	replicas           []string
+	replacementPending bool // a volume with more copies will soon replace it
 }
 
 // grant chooses a volume for a write, or returns why there is none.
@@ -37,8 +37,8 @@ func (c *Coordinator) grant(
 			given[batchOf(session, item)] = open[i].Volume
 		}
 		gr := c.grants[open[i].Volume]
-		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.members[0], gr.members
-	case full && c.OthersTake(tier, ctx.Now()):
+		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
+	case full && c.OthersHaveRoom(tier, ctx.Now()):
 		c.volumes.Reconcile(ctx)
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a member of each open volume of tier %d is full; others are being opened elsewhere", item.Tier))
@@ -72,7 +72,9 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 		c.usable[u.Tier] = append(c.usable[u.Tier], placement.Open{
 			Volume: u.Volume, Outstanding: load[u.Volume], End: int64(u.End), Reserve: u.Reserve,
 		})
-		c.grants[u.Volume] = grant{generation: u.Generation, members: u.Members, moreComing: u.MoreComing}
+		c.grants[u.Volume] = grant{
+			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
+		}
 	}
 }
 
@@ -90,4 +92,4 @@ func (c *Coordinator) Withdraw(volume uint64) {
 }
 
 // RoundEnded rechecks after each round whether this master can serve.
-func (c *Coordinator) RoundEnded(ctx *runtime.Context) { c.judgeReady(ctx) }
+func (c *Coordinator) RoundEnded(ctx *runtime.Context) { c.updateReady(ctx) }

@@ -12,14 +12,14 @@ import (
 // volumes.
 func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})
-	old := ctx.Now().Add(-propose.Patience)
+	old := ctx.Now().Add(-propose.Timeout)
 	for _, id := range slices.Collect(maps.Keys(c.proposals)) {
 		if c.proposals[id].since.Before(old) {
 			delete(c.proposals, id)
 		}
 	}
-	c.tendQuotas(ctx)
-	c.judgeDisks(ctx)
+	c.maintainQuotas(ctx)
+	c.detectSlowDisks(ctx)
 	c.raiseVersion(ctx)
 	c.volumes.Reconcile(ctx)
 }

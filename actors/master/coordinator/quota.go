@@ -19,12 +19,12 @@ import (
 // the order of the log. So when an answer arrives, the outcomes of all writes that it counts as used have arrived, too,
 // and their reservations have ended: no write is counted twice, and none is left out.
 type quotas struct {
-	limited map[string]bool // tenants with a limit; nil: the catalog has not answered yet
-	ledger  *quota.Ledger
-	waiting []waitingWrite
-	lookup  uint64         // number of the lookup in the catalog; 0: none is under way
-	judged  []waitingWrite // the writes that it is about
-	since   time.Time      // when it was sent
+	limited  map[string]bool // tenants with a limit; nil: the catalog has not answered yet
+	ledger   *quota.Ledger
+	waiting  []waitingWrite
+	lookup   uint64         // number of the lookup in the catalog; 0: none is under way
+	checking []waitingWrite // the writes that it is about
+	since    time.Time      // when it was sent
 }
 
 // waitingWrite is a write that waits for the catalog's answer.
@@ -37,20 +37,20 @@ type waitingWrite struct {
 
 // effect is what the outcome of a command changes about quotas.
 type effect struct {
-	key      quota.Key // the reservation that ends
-	upload   uint64    // id of the upload that ends, unless the command was refused; 0: none
-	tenant   string    // its limit is set or removed; empty: none
-	limited  bool      // set, not removed
-	settling bool      // the outcome changes something
+	key          quota.Key // the reservation that ends
+	upload       uint64    // id of the upload that ends, unless the command was refused; 0: none
+	tenant       string    // its limit is set or removed; empty: none
+	limited      bool      // set, not removed
+	changesQuota bool      // the outcome changes something
 }
 
 const (
 	// maxWaitingWrites bounds the writes that wait for the catalog.
 	maxWaitingWrites = 1 << 15
-	// maxQuotaQuestions bounds the writes of one lookup in the catalog.
-	maxQuotaQuestions = 1024
-	// standPatience bounds the wait for the catalog's answer, which is lost if an actor restarts.
-	standPatience = 2 * time.Second
+	// maxQuotaLookups bounds the writes of one lookup in the catalog.
+	maxQuotaLookups = 1024
+	// usageTimeout bounds the wait for the catalog's answer, which is lost if an actor restarts.
+	usageTimeout = 2 * time.Second
 )
 
 func newQuotas() quotas { return quotas{ledger: quota.NewLedger()} }
@@ -68,15 +68,15 @@ func effectOf(cmd *messages.Command) effect {
 	case *messages.Command_AbortUpload:
 		e.upload = k.AbortUpload.GetUpload()
 	}
-	e.settling = cmd.Reserved != 0 || e.upload != 0 || e.tenant != ""
+	e.changesQuota = cmd.Reserved != 0 || e.upload != 0 || e.tenant != ""
 	return e
 }
 
-// settle applies the outcome of a command to the quotas. It is called before the sender gets the outcome, so that the
-// sender's next write finds the room that was freed.
-func (c *Coordinator) settle(p *proposal, o *messages.CommitOutcome) {
+// applyQuotaOutcome applies the outcome of a command to the quotas. It is called before the sender gets the outcome, so
+// that the sender's next write finds the room that was freed.
+func (c *Coordinator) applyQuotaOutcome(p *proposal, o *messages.CommitOutcome) {
 	e := p.effect
-	if !e.settling || o.Dropped {
+	if !e.changesQuota || o.Dropped {
 		return
 	}
 	p.effect = effect{}
@@ -87,7 +87,7 @@ func (c *Coordinator) settle(p *proposal, o *messages.CommitOutcome) {
 		return
 	}
 	if e.upload != 0 {
-		c.quotas.ledger.Settled(e.upload)
+		c.quotas.ledger.UploadEnded(e.upload)
 	}
 	if e.tenant != "" && c.quotas.limited != nil {
 		if e.limited {
@@ -129,38 +129,38 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 	if len(reply.Grants) > 0 || !waits {
 		ctx.Reply(reply)
 	}
-	c.askQuota(ctx)
+	c.lookupQuotas(ctx)
 }
 
-// askQuota asks the catalog about the waiting writes. One lookup is under way at a time; writes that arrive meanwhile
-// are in the next one.
-func (c *Coordinator) askQuota(ctx *runtime.Context) {
+// lookupQuotas asks the catalog about the waiting writes. One lookup is under way at a time; writes that arrive
+// meanwhile are in the next one.
+func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 	q := &c.quotas
-	if len(q.waiting) == 0 || q.lookup != 0 && ctx.Now().Sub(q.since) < standPatience {
+	if len(q.waiting) == 0 || q.lookup != 0 && ctx.Now().Sub(q.since) < usageTimeout {
 		return
 	}
-	n := min(len(q.waiting), maxQuotaQuestions)
-	q.judged, q.waiting = q.waiting[:n:n], slices.Clone(q.waiting[n:])
-	stand := &messages.QuotaStand{Writes: make([]*messages.QuotaQuestion, 0, n)}
-	for _, a := range q.judged {
-		stand.Writes = append(stand.Writes, &messages.QuotaQuestion{
+	n := min(len(q.waiting), maxQuotaLookups)
+	q.checking, q.waiting = q.waiting[:n:n], slices.Clone(q.waiting[n:])
+	usage := &messages.QuotaStand{Writes: make([]*messages.QuotaQuestion, 0, n)}
+	for _, a := range q.checking {
+		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{
 			Tenant: a.item.Tenant, Path: a.item.Path, Tier: a.item.Tier, Bytes: max(a.item.WriteBytes, a.item.Bytes),
 		})
 	}
-	q.lookup, q.since = c.askStand(ctx, stand), ctx.Now()
+	q.lookup, q.since = c.requestUsage(ctx, usage), ctx.Now()
 }
 
-func (c *Coordinator) askStand(ctx *runtime.Context, stand *messages.QuotaStand) (number uint64) {
+func (c *Coordinator) requestUsage(ctx *runtime.Context, usage *messages.QuotaStand) (number uint64) {
 	c.next++
 	ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), &messages.Lookup{
 		Header: &messages.Header{Request: c.next},
-		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_QuotaStand{QuotaStand: stand}}},
+		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_QuotaStand{QuotaStand: usage}}},
 	})
 	return c.next
 }
 
-// onQuotaStand handles an answer of the catalog.
-func (c *Coordinator) onQuotaStand(ctx *runtime.Context, number uint64, r *messages.QuotaStandReply) {
+// onQuotaUsage handles an answer of the catalog.
+func (c *Coordinator) onQuotaUsage(ctx *runtime.Context, number uint64, r *messages.QuotaStandReply) {
 	q := &c.quotas
 	if r.All && q.limited == nil {
 		c.learn(r)
@@ -171,15 +171,15 @@ func (c *Coordinator) onQuotaStand(ctx *runtime.Context, number uint64, r *messa
 		}
 	}
 	for _, upload := range r.GoneUploads {
-		q.ledger.Settled(upload)
+		q.ledger.UploadEnded(upload)
 	}
 	if number != q.lookup {
 		return
 	}
-	judged := q.judged
-	q.lookup, q.judged = 0, nil
-	c.judgeWrites(ctx, judged, r)
-	c.askQuota(ctx)
+	judged := q.checking
+	q.lookup, q.checking = 0, nil
+	c.admitWrites(ctx, judged, r)
+	c.lookupQuotas(ctx)
 }
 
 // learn stores which tenants have a limit, and what their uploads have staged under earlier masters.
@@ -193,8 +193,8 @@ func (c *Coordinator) learn(r *messages.QuotaStandReply) {
 	}
 }
 
-// judgeWrites reserves quota for each write, and grants a volume to the writes that fit.
-func (c *Coordinator) judgeWrites(ctx *runtime.Context, judged []waitingWrite, r *messages.QuotaStandReply) {
+// admitWrites reserves quota for each write, and grants a volume to the writes that fit.
+func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r *messages.QuotaStandReply) {
 	var replies []*messages.BeginReply
 	var last *messages.BeginReply
 	var askers []*actor.PID
@@ -213,7 +213,7 @@ func (c *Coordinator) judgeWrites(ctx *runtime.Context, judged []waitingWrite, r
 		w := r.Writes[i]
 		held, err := c.quotas.ledger.Reserve(
 			quota.Account{Limited: w.Limited, LimitBytes: w.LimitBytes, UsedBytes: w.UsedBytes},
-			quota.Ask{
+			quota.Request{
 				Key: quota.Key{Session: a.session, Write: a.item.Write}, Tenant: a.item.Tenant, MoreBytes: w.MoreBytes,
 				Upload: a.item.Upload,
 			},
@@ -261,23 +261,24 @@ func (c *Coordinator) onReleaseQuota(m *messages.ReleaseQuota) {
 // before, the catalog may lack entries of earlier masters.
 func (c *Coordinator) learnLimits(ctx *runtime.Context) {
 	if c.quotas.limited == nil {
-		c.askStand(ctx, &messages.QuotaStand{All: true})
+		c.requestUsage(ctx, &messages.QuotaStand{All: true})
 	}
 }
 
-// tendQuotas ends the reservations of gateways and uploads that are gone, and repeats a lookup that was not answered.
-func (c *Coordinator) tendQuotas(ctx *runtime.Context) {
+// maintainQuotas ends the reservations of gateways and uploads that are gone, and repeats a lookup that was not
+// answered.
+func (c *Coordinator) maintainQuotas(ctx *runtime.Context) {
 	q := &c.quotas
 	if n := q.ledger.Expire(ctx.Now()); n > 0 {
 		ctx.Log().Warn("reservations were not renewed and have expired", "writes", n)
 	}
-	if q.lookup != 0 && ctx.Now().Sub(q.since) >= standPatience {
-		q.lookup, q.judged = 0, nil // the gateways retry their Begin
+	if q.lookup != 0 && ctx.Now().Sub(q.since) >= usageTimeout {
+		q.lookup, q.checking = 0, nil // the gateways retry their Begin
 	}
-	c.askQuota(ctx)
-	stand := &messages.QuotaStand{Sessions: q.ledger.Sessions(), Uploads: q.ledger.Uploads()}
-	if len(stand.Sessions)+len(stand.Uploads) > 0 {
-		c.askStand(ctx, stand)
+	c.lookupQuotas(ctx)
+	usage := &messages.QuotaStand{Sessions: q.ledger.Sessions(), Uploads: q.ledger.Uploads()}
+	if len(usage.Sessions)+len(usage.Uploads) > 0 {
+		c.requestUsage(ctx, usage)
 	}
 }
 

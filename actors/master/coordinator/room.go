@@ -19,7 +19,7 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 		switch {
 		case c.hasRoom(o.Volume, item):
 			fit, full = append(fit, o), false
-		case slices.ContainsFunc(c.grants[o.Volume].members, c.Failing):
+		case slices.ContainsFunc(c.grants[o.Volume].replicas, c.Failing):
 			full = false
 		}
 	}
@@ -29,7 +29,7 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 // hasRoom reports whether every member of a volume can take an item. Compaction, which frees space in the end, may use
 // half of the reserve.
 func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
-	for _, node := range c.grants[volume].members {
+	for _, node := range c.grants[volume].replicas {
 		s := c.Space[node]
 		if s == nil {
 			continue
@@ -54,7 +54,7 @@ func (c *Coordinator) take(tier model.Tier, volume, bytes uint64) {
 			open[i].End += int64(bytes)
 		}
 	}
-	for _, node := range c.grants[volume].members {
+	for _, node := range c.grants[volume].replicas {
 		if s := c.Space[node]; s != nil {
 			s.Granted += bytes
 		}

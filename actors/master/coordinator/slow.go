@@ -9,9 +9,9 @@ import (
 	"tiercel/messages"
 )
 
-// judgeDisks finds disks that are much slower than the others. It sends them to actors/master/membership, so that their
-// nodes do not lead, and to actors/master/repair, so that new copies go elsewhere.
-func (c *Coordinator) judgeDisks(ctx *runtime.Context) {
+// detectSlowDisks finds disks that are much slower than the others. It sends them to actors/master/membership, so that
+// their nodes do not lead, and to actors/master/repair, so that new copies go elsewhere.
+func (c *Coordinator) detectSlowDisks(ctx *runtime.Context) {
 	var disks []health.DiskSpeed
 	for i, node := range c.Nodes {
 		s := c.Space[node]
@@ -23,7 +23,7 @@ func (c *Coordinator) judgeDisks(ctx *runtime.Context) {
 			Age: ctx.Now().Sub(s.At),
 		})
 	}
-	c.Slow.Judge(disks, ctx.Now())
+	c.Slow.Update(disks, ctx.Now())
 	var slow []string
 	for _, d := range disks {
 		if c.Slow.Reason(d.Node) != "" {

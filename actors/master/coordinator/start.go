@@ -9,15 +9,15 @@ import (
 	"tiercel/messages"
 )
 
-// startPatience bounds the wait for the log; logging the start of a master again is harmless.
-const startPatience = 10 * time.Second
+// startTimeout bounds the wait for the log; logging the start of a master again is harmless.
+const startTimeout = 10 * time.Second
 
 func (c *Coordinator) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if len(m.Answers) != 1 {
 		return
 	}
-	if stand := m.Answers[0].GetQuotaStand(); stand != nil {
-		c.onQuotaStand(ctx, m.Header.GetRequest(), stand)
+	if usage := m.Answers[0].GetQuotaStand(); usage != nil {
+		c.onQuotaUsage(ctx, m.Header.GetRequest(), usage)
 		return
 	}
 	c.volumes.OnCatalog(ctx, m.Header.GetRequest(), m.Answers[0].GetStatus())
@@ -53,7 +53,7 @@ func (c *Coordinator) logStateHash(ctx *runtime.Context, status *messages.Cluste
 // logStart logs the commands that must precede all others: the defaults of a new cluster, a raised generation, this
 // worker, and the start of this master. It returns false when all of it is there.
 func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
-	if !c.startProposed.IsZero() && ctx.Now().Sub(c.startProposed) < startPatience {
+	if !c.startProposed.IsZero() && ctx.Now().Sub(c.startProposed) < startTimeout {
 		return true
 	}
 	node := string(ctx.Runtime().Node())

@@ -23,17 +23,17 @@ func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.C
 
 // raiseVersion proposes the newest cluster version that all nodes know.
 func (c *Coordinator) raiseVersion(ctx *runtime.Context) {
-	stand := upgrade.Of(c.Cluster, c.Nodes, c.Rows)
-	if !c.ready || !stand.Due(c.Cluster.GetSettings()) {
+	progress := upgrade.Of(c.Cluster, c.Nodes, c.Rows)
+	if !c.ready || !progress.Due(c.Cluster.GetSettings()) {
 		return
 	}
 	c.Propose(ctx, &messages.Command{Kind: &messages.Command_RaiseVersion{
-		RaiseVersion: &messages.RaiseVersion{Version: stand.Known},
+		RaiseVersion: &messages.RaiseVersion{Version: progress.Known},
 	}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			if o.Result.GetCreated() {
 				ctx.Log().Info("all nodes are upgraded; the cluster works as a newer version, "+
-					"and no node can go back to an older program", "version", stand.Known)
+					"and no node can go back to an older program", "version", progress.Known)
 			}
 		})
 }

@@ -27,10 +27,10 @@ type claimDue struct {
 }
 
 const (
-	// claimPatience bounds the wait for the known process. The wait is also capped at two heartbeat intervals, because
+	// claimTimeout bounds the wait for the known process. The wait is also capped at two heartbeat intervals, because
 	// the claimant's heartbeats do not count meanwhile.
-	claimPatience = time.Second
-	maxClaimants  = 1000
+	claimTimeout = time.Second
+	maxClaimants = 1000
 )
 
 // knownAs returns the process that is known under a node id: by its newest heartbeat, or by its row if that is newer.
@@ -42,9 +42,9 @@ func (ms *Membership) knownAs(node string) health.Claim {
 	return health.Claim{Address: beat.Address, Incarnation: beat.Incarnation, Boot: beat.Boot}
 }
 
-// askFirst asks at the known address of a node whether it is still there. Further claims of the same identity are
-// dropped meanwhile: the processes repeat them.
-func (ms *Membership) askFirst(ctx *runtime.Context, node, address string, who *claimant) {
+// probeKnownAddress asks at the known address of a node whether it is still there. Further claims of the same identity
+// are dropped meanwhile: the processes repeat them.
+func (ms *Membership) probeKnownAddress(ctx *runtime.Context, node, address string, who *claimant) {
 	if ms.claims[node] != nil || len(ms.claims) >= maxClaimants {
 		return
 	}
@@ -54,7 +54,7 @@ func (ms *Membership) askFirst(ctx *runtime.Context, node, address string, who *
 		"known", address, "claimed", who.claim.Address)
 	ctx.Request(ctx.Runtime().PeerAt(address, ms.cfg.MemberPath),
 		&messages.AreYouThere{Header: &messages.Header{Request: who.number}})
-	ctx.After(min(claimPatience, 2*ms.cfg.HeartbeatInterval), claimDue{node, who.number})
+	ctx.After(min(claimTimeout, 2*ms.cfg.HeartbeatInterval), claimDue{node, who.number})
 }
 
 // onIAmHere ends a claim: the process that answers keeps the identity. If that is the claimant itself, it can be
@@ -67,7 +67,7 @@ func (ms *Membership) onIAmHere(ctx *runtime.Context, m *messages.IAmHere) {
 	known := ms.knownAs(m.Node)
 	err := inUse(m.Node, known.Address)
 	if m.Boot == who.claim.Boot {
-		if health.JudgeClaim(known, who.claim) != health.Confirm {
+		if health.CheckClaim(known, who.claim) != health.Confirm {
 			ms.admit(ctx, m.Node)
 			return
 		}
@@ -98,12 +98,12 @@ func (ms *Membership) onClaimDue(ctx *runtime.Context, d claimDue) {
 func (ms *Membership) admit(ctx *runtime.Context, node string) {
 	who := ms.claims[node]
 	delete(ms.claims, node)
-	if v := health.JudgeClaim(ms.knownAs(node), who.claim); v == health.Refuse || v == health.Confirm {
+	if v := health.CheckClaim(ms.knownAs(node), who.claim); v == health.Refuse || v == health.Confirm {
 		return // the identity has changed meanwhile, or the claim needs an answer; the process repeats its claim
 	}
 	if who.beat != nil {
-		ms.takeBeat(ctx, who.to, who.beat)
+		ms.acceptHeartbeat(ctx, who.to, who.beat)
 	} else {
-		ms.takeIn(ctx, who.to, who.greet)
+		ms.registerOrReply(ctx, who.to, who.greet)
 	}
 }

@@ -28,24 +28,24 @@ func (ms *Membership) onHeartbeat(ctx *runtime.Context, m *messages.Heartbeat) {
 		return
 	}
 	claim := health.Claim{Address: m.Address, Incarnation: m.Incarnation, Boot: m.Boot}
-	switch known := ms.knownAs(m.Node); health.JudgeClaim(known, claim) {
+	switch known := ms.knownAs(m.Node); health.CheckClaim(known, claim) {
 	case health.Refuse:
 		ms.refuseBeat(ctx, ctx.Sender(), m, model.Errorf(model.CodeConflict, "heartbeat",
 			"another process uses the identity %s (incarnation %d): the data directory was copied, "+
 				"or this is an old process; it ends", m.Node, known.Incarnation))
-	case health.Ask, health.Confirm:
-		ms.askFirst(ctx, m.Node, known.Address, &claimant{claim: claim, beat: m})
+	case health.Probe, health.Confirm:
+		ms.probeKnownAddress(ctx, m.Node, known.Address, &claimant{claim: claim, beat: m})
 	default:
-		ms.takeBeat(ctx, ctx.Sender(), m)
+		ms.acceptHeartbeat(ctx, ctx.Sender(), m)
 	}
 }
 
-// takeBeat stores a heartbeat and acknowledges it with the ranking of the candidates. It registers the worker if its
-// row is missing or out of date.
-func (ms *Membership) takeBeat(ctx *runtime.Context, to *actor.PID, m *messages.Heartbeat) {
+// acceptHeartbeat stores a heartbeat and acknowledges it with the ranking of the candidates. It registers the worker if
+// its row is missing or out of date.
+func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *messages.Heartbeat) {
 	row, now := ms.row(m.Node), ctx.Now()
-	ms.beats[m.Node], ms.heardAt[m.Node] = m, now
-	ms.tracker.Heard(m.Node, now)
+	ms.beats[m.Node], ms.lastSeen[m.Node] = m, now
+	ms.tracker.RecordHeartbeat(m.Node, now)
 	if row == nil || row.Incarnation != m.Incarnation || row.Address != m.Address ||
 		row.DiskType != m.Worker.GetDiskType() || row.RaftId != m.Worker.GetRaftId() {
 		ms.register(ctx, m.Node, m.Worker)
@@ -91,17 +91,17 @@ func (ms *Membership) onGreet(ctx *runtime.Context, m *messages.Greet) {
 		return
 	}
 	claim := health.Claim{Address: m.Address, Incarnation: m.Incarnation, Boot: m.Boot}
-	switch known := ms.knownAs(m.Node); health.JudgeClaim(known, claim) {
+	switch known := ms.knownAs(m.Node); health.CheckClaim(known, claim) {
 	case health.Refuse:
 		err := inUse(m.Node, known.Address)
 		if claim.Incarnation < known.Incarnation {
 			err = err.With(health.StartedTimes, strconv.FormatUint(known.Incarnation, 10))
 		}
 		ctx.Reply(ms.greetReply(ctx, m, err))
-	case health.Ask, health.Confirm:
-		ms.askFirst(ctx, m.Node, known.Address, &claimant{claim: claim, greet: m})
+	case health.Probe, health.Confirm:
+		ms.probeKnownAddress(ctx, m.Node, known.Address, &claimant{claim: claim, greet: m})
 	default:
-		ms.takeIn(ctx, ctx.Sender(), m)
+		ms.registerOrReply(ctx, ctx.Sender(), m)
 	}
 }
 
@@ -112,8 +112,8 @@ func foreign(node, theirs, ours string) error {
 		"%s belongs to cluster %s and this is cluster %s; start it with an empty data directory", node, theirs, ours)
 }
 
-// takeIn registers a node, or answers at once if its row is up to date.
-func (ms *Membership) takeIn(ctx *runtime.Context, to *actor.PID, m *messages.Greet) {
+// registerOrReply registers a node, or answers at once if its row is up to date.
+func (ms *Membership) registerOrReply(ctx *runtime.Context, to *actor.PID, m *messages.Greet) {
 	row := ms.row(m.Node)
 	if row != nil && row.State != messages.WorkerState_LEFT && row.Incarnation == m.Incarnation &&
 		row.Address == m.Address && row.RaftId == m.RaftId {

@@ -27,8 +27,9 @@ func (ms *Membership) denyPromotion(row *messages.WorkerRow) error {
 	return license.Of(ms.cluster.GetLicense()).Deny(license.Failover).Err("promote")
 }
 
-// judgeLicense logs the time, now and then and when the licence has ended, because the catalog has no clock of its own.
-func (ms *Membership) judgeLicense(ctx *runtime.Context, now time.Time) {
+// noteLicenseTime logs the time, now and then and when the licence has ended, because the catalog has no clock of its
+// own.
+func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 	const key = "license"
 	row := ms.cluster.GetLicense()
 	clock, agreed := ms.commonTime(ctx, now)
@@ -73,14 +74,14 @@ func (ms *Membership) clocks(ctx *runtime.Context, now time.Time) (clocks []lice
 		}
 		healthy++
 		if clock := ms.beats[node].GetClockUnixMs(); clock != 0 {
-			clocks = append(clocks, license.Heard(node, time.UnixMilli(clock), now.Sub(ms.heardAt[node])))
+			clocks = append(clocks, license.EstimateClock(node, time.UnixMilli(clock), now.Sub(ms.lastSeen[node])))
 		}
 	}
 	return clocks, healthy
 }
 
-// judgeClocks sends warnings about wrong clocks to the coordinator, for the status.
-func (ms *Membership) judgeClocks(ctx *runtime.Context, now time.Time) {
+// reportWrongClocks sends warnings about wrong clocks to the coordinator, for the status.
+func (ms *Membership) reportWrongClocks(ctx *runtime.Context, now time.Time) {
 	clocks, _ := ms.clocks(ctx, now)
 	warnings := license.WrongClocks(clocks)
 	if len(warnings) > 0 || ms.clocksWrong {

@@ -37,11 +37,11 @@ type Config struct {
 
 // Membership is the actor.
 type Membership struct {
-	cfg     Config
-	tracker *health.Tracker
-	brake   health.Brake
-	beats   map[string]*messages.Heartbeat // newest of each node
-	heardAt map[string]time.Time
+	cfg      Config
+	tracker  *health.Tracker
+	brake    health.Brake
+	beats    map[string]*messages.Heartbeat // newest of each node
+	lastSeen map[string]time.Time
 
 	cluster    *messages.ClusterRow
 	nodes      []string              // all workers, sorted
@@ -54,7 +54,7 @@ type Membership struct {
 	logMembers []*messages.Peer      // voters and learners
 	lookup     uint64                // number of the newest lookup
 	lists      []waiting
-	describes  []masterQuestion
+	describes  []masterRequest
 	installs   []installing
 	lag        map[string]*messages.FollowerLag // of the workers whose copies are behind
 	slow       []string                         // nodes whose disk is much slower than the others
@@ -84,8 +84,8 @@ type waiting struct {
 	m  *messages.ListWorkers
 }
 
-// masterQuestion is a DescribeMaster request that is answered after the next read of the catalog.
-type masterQuestion struct {
+// masterRequest is a DescribeMaster request that is answered after the next read of the catalog.
+type masterRequest struct {
 	to *actor.PID
 	m  *messages.DescribeMaster
 }
@@ -98,13 +98,13 @@ type handOver struct {
 	since time.Time
 }
 
-type judgeDue struct{}
+type checkDue struct{}
 
 const (
-	judgesPerInterval = 4
-	decisionPatience  = 5 * time.Second
-	maxGreets         = 1 << 14 // further nodes must greet again
-	maxQuestions      = 1000
+	checksPerInterval  = 4
+	decisionTimeout    = 5 * time.Second
+	maxGreets          = 1 << 14 // further nodes must greet again
+	maxWaitingRequests = 1000
 	// maxHints bounds the peers in the answer to a greeting, beside voters and learners.
 	maxHints = 32
 )
@@ -112,7 +112,7 @@ const (
 // New makes the actor.
 func New(cfg Config) *Membership {
 	return &Membership{
-		cfg: cfg, beats: make(map[string]*messages.Heartbeat), heardAt: make(map[string]time.Time),
+		cfg: cfg, beats: make(map[string]*messages.Heartbeat), lastSeen: make(map[string]time.Time),
 		conf: &raftpb.ConfState{}, Proposer: propose.New(cfg.CoordinatorPath), deciding: make(map[string]time.Time),
 		greets: make(map[string]*greeting), claims: make(map[string]*claimant),
 		brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
@@ -124,8 +124,8 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
 		ms.onStarted(ctx)
-	case judgeDue:
-		ms.onJudgeDue(ctx)
+	case checkDue:
+		ms.onCheckDue(ctx)
 	case *messages.Heartbeat:
 		ms.onHeartbeat(ctx, m)
 	case *messages.Greet:
@@ -166,18 +166,18 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 func (ms *Membership) onStarted(ctx *runtime.Context) {
 	ms.Start(ctx)
 	ms.tracker = health.NewTracker(ms.cfg.HeartbeatInterval, ctx.Now())
-	ms.onJudgeDue(ctx)
+	ms.onCheckDue(ctx)
 }
 
-// judgeEvery returns how often the states of workers are judged: several times in each interval of heartbeats.
-func (ms *Membership) judgeEvery() time.Duration {
-	return min(ms.cfg.HeartbeatInterval/judgesPerInterval, time.Second)
+// checkInterval returns how often the states of workers are judged: several times in each interval of heartbeats.
+func (ms *Membership) checkInterval() time.Duration {
+	return min(ms.cfg.HeartbeatInterval/checksPerInterval, time.Second)
 }
 
-// onJudgeDue reads the catalog and the state of the log. Heartbeats that have arrived by now are ahead of the answers
+// onCheckDue reads the catalog and the state of the log. Heartbeats that have arrived by now are ahead of the answers
 // in the mailbox, so they count.
-func (ms *Membership) onJudgeDue(ctx *runtime.Context) {
-	ctx.After(ms.judgeEvery(), judgeDue{})
+func (ms *Membership) onCheckDue(ctx *runtime.Context) {
+	ctx.After(ms.checkInterval(), checkDue{})
 	ms.readCatalog(ctx, len(ms.lists) > 0)
 	ctx.Request(ctx.Runtime().Local(ms.cfg.LogPath), &messages.DescribeLog{Header: &messages.Header{}})
 }
@@ -201,18 +201,18 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	ms.Expire(now)
 	for i, node := range ms.nodes {
 		ms.tracker.Follow(node, ms.rows[i].State, now)
-		if heard, ok := ms.heardAt[node]; ok && ms.tracker.LastHeard(node).IsZero() {
-			ms.tracker.Heard(node, heard) // its heartbeat came before its row
+		if seenAt, ok := ms.lastSeen[node]; ok && ms.tracker.LastHeartbeat(node).IsZero() {
+			ms.tracker.RecordHeartbeat(node, seenAt) // its heartbeat came before its row
 		}
 	}
 	ms.rank()
 	if ms.started() {
-		ms.judge(ctx, now)
-		ms.judgeBrake(ctx, now)
-		ms.judgeVoters(ctx)
-		ms.judgeHandOver(ctx, now)
-		ms.judgeLicense(ctx, now)
-		ms.judgeClocks(ctx, now)
+		ms.updateWorkerStates(ctx, now)
+		ms.updateBrake(ctx, now)
+		ms.adjustVoters(ctx)
+		ms.maybeHandOver(ctx, now)
+		ms.noteLicenseTime(ctx, now)
+		ms.reportWrongClocks(ctx, now)
 		ms.install(ctx)
 	}
 	if ms.log != nil {
@@ -231,8 +231,8 @@ func (ms *Membership) onLog(_ *runtime.Context, m *messages.DescribeLogReply) {
 	ms.log, ms.conf = m, conf
 }
 
-// judge proposes the changes of workers' states that are due.
-func (ms *Membership) judge(ctx *runtime.Context, now time.Time) {
+// updateWorkerStates proposes the changes of workers' states that are due.
+func (ms *Membership) updateWorkerStates(ctx *runtime.Context, now time.Time) {
 	for _, t := range ms.tracker.Tick(now) {
 		if t.Node == string(ctx.Runtime().Node()) && t.To != messages.WorkerState_HEALTHY {
 			continue // this node is alive
@@ -256,11 +256,11 @@ func (ms *Membership) judge(ctx *runtime.Context, now time.Time) {
 
 func (ms *Membership) underDecision(node string, now time.Time) bool {
 	since, ok := ms.deciding[node]
-	return ok && now.Sub(since) < decisionPatience
+	return ok && now.Sub(since) < decisionTimeout
 }
 
-// judgeBrake engages the storm brake when many workers go missing at once, and releases it when they are back.
-func (ms *Membership) judgeBrake(ctx *runtime.Context, now time.Time) {
+// updateBrake engages the storm brake when many workers go missing at once, and releases it when they are back.
+func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 	var missing []string
 	n, bytes := 0, uint64(0)
 	for i, node := range ms.nodes {
@@ -283,8 +283,8 @@ func (ms *Membership) judgeBrake(ctx *runtime.Context, now time.Time) {
 		n++
 	}
 	ms.brake.Held = ms.cluster.GetBrake().GetEngaged()
-	engaged, reason := ms.brake.Judge(missing, n, now)
-	if engaged == ms.cluster.GetBrake().GetEngaged() || now.Sub(ms.braking) < decisionPatience || ms.cluster == nil {
+	engaged, reason := ms.brake.Update(missing, n, now)
+	if engaged == ms.cluster.GetBrake().GetEngaged() || now.Sub(ms.braking) < decisionTimeout || ms.cluster == nil {
 		return
 	}
 	ms.setBrake(ctx, &messages.StormBrake{Engaged: engaged, Reason: reason, WouldMoveBytes: bytes}, nil)
@@ -343,9 +343,9 @@ func (ms *Membership) asCandidates() []election.Candidate {
 	return out
 }
 
-// judgeVoters orders the next step towards the right set of voters, if there is one.
-func (ms *Membership) judgeVoters(ctx *runtime.Context) {
-	if ms.log == nil || !ms.log.Leading || ctx.Now().Sub(ms.changing) < ms.judgeEvery()*2 {
+// adjustVoters orders the next step towards the right set of voters, if there is one.
+func (ms *Membership) adjustVoters(ctx *runtime.Context) {
+	if ms.log == nil || !ms.log.Leading || ctx.Now().Sub(ms.changing) < ms.checkInterval()*2 {
 		return
 	}
 	progress := make(map[uint64]*messages.LogProgress)

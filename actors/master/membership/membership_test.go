@@ -105,9 +105,9 @@ func TestMembership_LogsEachStepOfASilentWorkerOnce(t *testing.T) {
 }
 
 func TestMembership_ANewerStartElsewhereIsRefusedWhileTheOriginalAnswers(t *testing.T) {
-	for _, heard := range []bool{true, false} { // false: a new master knows the row only
+	for _, seen := range []bool{true, false} { // false: a new master knows the row only
 		for _, how := range []string{"beat", "greet"} {
-			t.Run(fmt.Sprintf("heard=%v %s", heard, how), func(t *testing.T) {
+			t.Run(fmt.Sprintf("heard=%v %s", seen, how), func(t *testing.T) {
 				r := newRig(t, 2)
 				r.begin()
 				original, copied := r.process("w-1", "w-1", 5, 11), r.process("elsewhere", "w-1", 6, 12)
@@ -115,7 +115,7 @@ func TestMembership_ANewerStartElsewhereIsRefusedWhileTheOriginalAnswers(t *test
 				if how == "greet" {
 					say = copied.greet
 				}
-				if heard {
+				if seen {
 					original.beat()
 					r.World.Run(rigInterval / 2)
 				}
@@ -142,11 +142,11 @@ func TestMembership_ANewerStartElsewhereIsRefusedWhileTheOriginalAnswers(t *test
 
 // The row of w-1 knows five starts. A directory that has seen fewer of them is a copy, or that of a restored disk.
 func TestMembership_AnOlderStartInTheSamePlaceIsRestoredOnlyIfNobodyElseAnswersThere(t *testing.T) {
-	for _, heard := range []bool{true, false} { // false: a new master knows the row only
+	for _, seen := range []bool{true, false} { // false: a new master knows the row only
 		r := newRig(t, 1)
 		r.begin()
 		original, copied := r.process("w-1", "w-1", 5, 11), r.process("elsewhere", "w-1", 4, 12)
-		if heard {
+		if seen {
 			original.beat()
 			r.World.Run(rigInterval / 2)
 		}
@@ -162,7 +162,7 @@ func TestMembership_AnOlderStartInTheSamePlaceIsRestoredOnlyIfNobodyElseAnswersT
 
 		r = newRig(t, 1)
 		r.begin()
-		if heard {
+		if seen {
 			r.process("w-1-before", "w-1", 5, 11).send("membership", &messages.Heartbeat{
 				Header: &messages.Header{}, Node: "w-1", Incarnation: 5, Boot: 11, Address: "w-1",
 				Worker: original.row(), ClusterId: "c",
@@ -199,7 +199,7 @@ func TestMembership_ANodeThatHasMovedIsTakenInWhenNobodyAnswersAtItsOldAddress(t
 	require.Len(t, r.registrations(), 1)
 	assert.Equal(t, "elsewhere", r.Row("w-1").Address)
 	asked := 0
-	for _, h := range original.heard {
+	for _, h := range original.received {
 		if _, ok := h.(*messages.AreYouThere); ok {
 			asked++
 		}
@@ -230,7 +230,7 @@ func TestMembership_WhoIsInAlreadyIsToldSoWithoutAnotherEntry(t *testing.T) {
 	p.greet()
 	r.World.Run(2 * rigInterval)
 	require.Len(t, r.Logged, 1)
-	p.heard = nil
+	p.received = nil
 	p.greet() // the answer was lost
 	r.World.Run(rigInterval)
 	reply, ok := newest[*messages.GreetReply](p)

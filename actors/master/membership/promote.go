@@ -17,12 +17,12 @@ const maxRanked = 1000
 // onDescribeMaster queues the request until the catalog that was read has the start of this master. An older catalog
 // would describe the master before it.
 func (ms *Membership) onDescribeMaster(ctx *runtime.Context, m *messages.DescribeMaster) {
-	if len(ms.describes) >= maxQuestions {
+	if len(ms.describes) >= maxWaitingRequests {
 		ctx.Reply(&messages.DescribeMasterReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
 			model.Errorf(model.CodeOverloaded, "describe the master", "%d such questions wait", len(ms.describes)))})
 		return
 	}
-	ms.describes = append(ms.describes, masterQuestion{to: ctx.Sender(), m: m})
+	ms.describes = append(ms.describes, masterRequest{to: ctx.Sender(), m: m})
 	if len(ms.describes) == 1 {
 		ms.readCatalog(ctx, len(ms.lists) > 0)
 	}
@@ -57,7 +57,7 @@ func (ms *Membership) started() bool {
 // onPromote transfers the lead to a node, or answers why not. It first logs that the lead should stay there, so that
 // the next master does not give it back.
 func (ms *Membership) onPromote(ctx *runtime.Context, m *messages.PromoteWorker) {
-	if err := ms.judgePromotion(ctx, m.Node); err != nil {
+	if err := ms.checkPromotion(ctx, m.Node); err != nil {
 		ctx.Reply(&messages.PromoteWorkerReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)})
 		return
 	}
@@ -89,7 +89,7 @@ func (ms *Membership) onKept(ctx *runtime.Context, h *handOver, err error) {
 	})
 }
 
-func (ms *Membership) judgePromotion(ctx *runtime.Context, node string) error {
+func (ms *Membership) checkPromotion(ctx *runtime.Context, node string) error {
 	const op = "promote"
 	row := ms.row(node)
 	if row == nil {
@@ -113,7 +113,7 @@ func (ms *Membership) judgePromotion(ctx *runtime.Context, node string) error {
 }
 
 func (h *handOver) underWay(now time.Time) bool {
-	return h != nil && now.Sub(h.since) < decisionPatience
+	return h != nil && now.Sub(h.since) < decisionTimeout
 }
 
 func (ms *Membership) transfer(ctx *runtime.Context, node string) {
@@ -142,9 +142,9 @@ func (ms *Membership) onTransferred(ctx *runtime.Context, m *messages.TransferLe
 	}
 }
 
-// judgeHandOver transfers the lead to a candidate that has been of a better class for HandOverAfter intervals. After an
+// maybeHandOver transfers the lead to a candidate that has been of a better class for HandOverAfter intervals. After an
 // attempt it waits for twice as long.
-func (ms *Membership) judgeHandOver(ctx *runtime.Context, now time.Time) {
+func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	if len(ms.candidates) == 0 || ms.cfg.HandOverAfter <= 0 || ms.handing.underWay(now) {
 		return
 	}
@@ -157,7 +157,7 @@ func (ms *Membership) judgeHandOver(ctx *runtime.Context, now time.Time) {
 			best = &cand
 		}
 	}
-	if self == nil || best == nil || !election.HandsOver(*self, *best, ms.promoted(ctx)) {
+	if self == nil || best == nil || !election.ShouldHandOver(*self, *best, ms.promoted(ctx)) {
 		ms.better = 0
 		return
 	}
@@ -165,7 +165,7 @@ func (ms *Membership) judgeHandOver(ctx *runtime.Context, now time.Time) {
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
 	// Every write waits for the master's disk, so hand over at once. A disk is marked slow only after some time.
 	urgent := self.SlowDisk && !best.SlowDisk
-	if !urgent && (time.Duration(ms.better)*ms.judgeEvery() < window || now.Before(ms.restUntil)) ||
+	if !urgent && (time.Duration(ms.better)*ms.checkInterval() < window || now.Before(ms.restUntil)) ||
 		ms.cluster.GetTerm() != ms.cfg.Term {
 		return
 	}

@@ -49,13 +49,13 @@ func (r *rig) registrations() (out []*messages.RegisterWorker) {
 
 // process is one that says it is a node, at an address of its own.
 type process struct {
-	rig     *rig
-	node    string // what it says
-	address string
-	number  uint64 // of its start
-	boot    uint64
-	silent  bool // does not say that it is there
-	heard   []any
+	rig      *rig
+	node     string // what it says
+	address  string
+	number   uint64 // of its start
+	boot     uint64
+	silent   bool // does not say that it is there
+	received []any
 }
 
 // process boots one at an address.
@@ -64,14 +64,14 @@ func (r *rig) process(address, node string, incarnation, boot uint64) *process {
 	r.Spawn(address, "member", func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *messages.AreYouThere:
-			p.heard = append(p.heard, m)
+			p.received = append(p.received, m)
 			if !p.silent {
 				ctx.Reply(&messages.IAmHere{
 					Header: messages.ReplyHeader(m.Header), Node: node, Incarnation: incarnation, Boot: boot,
 				})
 			}
 		case *messages.HeartbeatAck, *messages.GreetReply, *messages.MasterReady:
-			p.heard = append(p.heard, m)
+			p.received = append(p.received, m)
 		}
 	})
 	return p
@@ -111,7 +111,7 @@ func (p *process) greet() {
 
 // newest is the last message of a type that was heard.
 func newest[M any](p *process) (m M, ok bool) {
-	for _, h := range p.heard {
+	for _, h := range p.received {
 		if x, is := h.(M); is {
 			m, ok = x, true
 		}

@@ -8,8 +8,8 @@ import (
 	"tiercel/messages"
 )
 
-// Patience is how long the outcome of a command is waited for, here and in the coordinator.
-const Patience = 2 * time.Minute
+// Timeout is how long the outcome of a command is waited for, here and in the coordinator.
+const Timeout = 2 * time.Minute
 
 // Proposer sends commands and remembers what to call with their outcomes.
 type Proposer struct {
@@ -61,10 +61,10 @@ func (p *Proposer) OnOutcomes(ctx *runtime.Context, m *messages.CommitReply) {
 // Cancel forgets a command: its outcome is not called back.
 func (p *Proposer) Cancel(number uint64) { delete(p.waiting, number) }
 
-// Expire forgets commands whose outcome has not come within Patience.
+// Expire forgets commands whose outcome has not come within Timeout.
 func (p *Proposer) Expire(now time.Time) {
 	for number, w := range p.waiting {
-		if now.Sub(w.since) > Patience {
+		if now.Sub(w.since) > Timeout {
 			delete(p.waiting, number)
 		}
 	}

@@ -49,8 +49,8 @@ const (
 	sampleEvery = 5 * time.Second
 	// samplePage bounds the tenants in one answer of the catalog.
 	samplePage = 5000
-	// maxQuestions bounds the requests that wait for one check of the usage.
-	maxQuestions = 1000
+	// maxWaitingRequests bounds the requests that wait for one check of the usage.
+	maxWaitingRequests = 1000
 	// defaultQuotasPage bounds a list that names no limit.
 	defaultQuotasPage = 1000
 )
@@ -96,12 +96,12 @@ func (q *Quotas) onDue(ctx *runtime.Context) {
 	now := ctx.Now()
 	q.Expire(now)
 	for id, p := range q.lookups {
-		if now.Sub(p.since) > propose.Patience {
+		if now.Sub(p.since) > propose.Timeout {
 			delete(q.lookups, id)
 		}
 	}
 	for id, d := range q.described {
-		if now.Sub(d.since) > propose.Patience {
+		if now.Sub(d.since) > propose.Timeout {
 			delete(q.described, id)
 		}
 	}
@@ -110,7 +110,7 @@ func (q *Quotas) onDue(ctx *runtime.Context) {
 
 // sample records the usage of all tenants with a limit, page by page. met collects the tenants seen in this round.
 func (q *Quotas) sample(ctx *runtime.Context, after string, met map[string]bool) {
-	q.ask(ctx, &messages.LookupItem{Kind: &messages.LookupItem_ListTenants{
+	q.sendLookup(ctx, &messages.LookupItem{Kind: &messages.LookupItem_ListTenants{
 		ListTenants: &messages.ListTenants{After: after, Limit: samplePage, LimitedOnly: true},
 	}}, func(ctx *runtime.Context, a *messages.LookupAnswer) {
 		page := a.GetListTenants()
@@ -136,8 +136,8 @@ func (q *Quotas) sample(ctx *runtime.Context, after string, met map[string]bool)
 	})
 }
 
-// ask sends one lookup to the catalog.
-func (q *Quotas) ask(
+// sendLookup sends one lookup to the catalog.
+func (q *Quotas) sendLookup(
 	ctx *runtime.Context, item *messages.LookupItem, then func(*runtime.Context, *messages.LookupAnswer),
 ) {
 	q.next++
@@ -182,7 +182,7 @@ func (q *Quotas) list(
 	ctx *runtime.Context, m *messages.ListTenants,
 	then func(ctx *runtime.Context, quotas []*messages.QuotaInfo, next string, err error),
 ) {
-	q.ask(ctx, &messages.LookupItem{Kind: &messages.LookupItem_ListTenants{ListTenants: m}},
+	q.sendLookup(ctx, &messages.LookupItem{Kind: &messages.LookupItem_ListTenants{ListTenants: m}},
 		func(ctx *runtime.Context, a *messages.LookupAnswer) {
 			page := a.GetListTenants()
 			if err := page.GetError().Err("list quotas"); err != nil {
@@ -193,7 +193,7 @@ func (q *Quotas) list(
 			for _, t := range page.GetTenants() {
 				names = append(names, t.Name)
 			}
-			q.askReserved(ctx, names, func(ctx *runtime.Context, reserved []int64) {
+			q.requestReserved(ctx, names, func(ctx *runtime.Context, reserved []int64) {
 				quotas := make([]*messages.QuotaInfo, 0, len(names))
 				for i, t := range page.GetTenants() {
 					quotas = append(quotas, q.info(ctx.Now(), t, reserved[i]))
@@ -203,8 +203,8 @@ func (q *Quotas) list(
 		})
 }
 
-// askReserved asks the coordinator what is reserved for these tenants.
-func (q *Quotas) askReserved(ctx *runtime.Context, tenants []string, then func(*runtime.Context, []int64)) {
+// requestReserved asks the coordinator what is reserved for these tenants.
+func (q *Quotas) requestReserved(ctx *runtime.Context, tenants []string, then func(*runtime.Context, []int64)) {
 	q.next++
 	q.described[q.next] = describing{since: ctx.Now(), then: then}
 	ctx.Request(ctx.Runtime().Local(q.cfg.CoordinatorPath), &messages.DescribeReserved{

@@ -19,21 +19,21 @@ type verifying struct {
 const (
 	// surveyRows is the number of rows counted in one step. The catalog applies no entries during a step.
 	surveyRows = 2000
-	// surveyPatience is how long one step may go without an answer.
-	surveyPatience = 10 * time.Second
+	// surveyTimeout is how long one step may go without an answer.
+	surveyTimeout = 10 * time.Second
 )
 
 // onVerify has the catalog add up every file. Requests that arrive meanwhile get the same result, which is valid as of
 // the end of the count.
 func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
-	if len(q.verifying) >= maxQuestions {
+	if len(q.verifying) >= maxWaitingRequests {
 		ctx.Reply(&messages.VerifyQuotasReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
 			model.Errorf(model.CodeOverloaded, "verify quotas",
 				"%d such questions wait already; try again", len(q.verifying)))})
 		return
 	}
 	q.verifying = append(q.verifying, verifying{to: ctx.Sender(), header: messages.ReplyHeader(m.Header)})
-	if len(q.verifying) == 1 || ctx.Now().Sub(q.surveyed) > surveyPatience {
+	if len(q.verifying) == 1 || ctx.Now().Sub(q.surveyed) > surveyTimeout {
 		q.survey(ctx, true)
 	}
 }
@@ -41,7 +41,7 @@ func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
 // survey goes on with the next rows until there are no more.
 func (q *Quotas) survey(ctx *runtime.Context, begin bool) {
 	q.surveyed = ctx.Now()
-	q.ask(ctx, &messages.LookupItem{Kind: &messages.LookupItem_SurveyUsage{
+	q.sendLookup(ctx, &messages.LookupItem{Kind: &messages.LookupItem_SurveyUsage{
 		SurveyUsage: &messages.SurveyUsage{Begin: begin, Rows: surveyRows},
 	}}, func(ctx *runtime.Context, a *messages.LookupAnswer) {
 		s := a.GetSurveyUsage()

@@ -12,7 +12,7 @@ import (
 func (r *Repair) adopt(
 	ctx *runtime.Context, node string, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
 ) bool {
-	if !replication.Adoptable(r.cluster(), row, m, report, !catalog.Gave(r.cluster(), report.ReplicaGen)) {
+	if !replication.Adoptable(r.cluster(), row, m, report, !catalog.IssuedGeneration(r.cluster(), report.ReplicaGen)) {
 		return false
 	}
 	if _, busy := r.changing[row.Id]; busy {

@@ -14,11 +14,11 @@ import (
 type grantDue struct {
 	to  *actor.PID
 	m   *messages.AskBandwidth
-	key askKey
+	key bandwidthKey
 }
 
-// askKey identifies a request for bandwidth. A worker that waits long repeats it under the same number.
-type askKey struct {
+// bandwidthKey identifies a request for bandwidth. A worker that waits long repeats it under the same number.
+type bandwidthKey struct {
 	address, actor string
 	request        uint64
 }
@@ -35,12 +35,12 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 		r.refuseBandwidth(ctx, m,
 			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the master has just started; ask again"))
 		return
-	case r.rests(m.Job):
+	case r.isSuspended(m.Job):
 		r.refuseBandwidth(ctx, m,
 			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the job %d is paused or was cancelled", m.Job))
 		return
 	}
-	key := askKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
+	key := bandwidthKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
 	if r.waiting[key] {
 		return // a duplicate; the grant is already scheduled
 	}

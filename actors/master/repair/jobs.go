@@ -140,8 +140,8 @@ func (t *tally) leaves(bytes, items uint64) {
 	t.totalBytes, t.totalItems = t.doneBytes+bytes, t.doneItems+items
 }
 
-// nears updates the progress from the remaining work, for a job in which every decrease counts as done.
-func (t *tally) nears(bytes, items uint64) {
+// setRemaining updates the progress from the remaining work, for a job in which every decrease counts as done.
+func (t *tally) setRemaining(bytes, items uint64) {
 	t.totalBytes, t.totalItems = max(t.totalBytes, bytes), max(t.totalItems, items)
 	t.doneBytes, t.doneItems = t.totalBytes-bytes, t.totalItems-items
 }
@@ -232,10 +232,10 @@ func (r *Repair) driveCompaction(ctx *runtime.Context) {
 		r.createJob(ctx, key,
 			"volumes hold much that nothing names any more, or little at all, or are damaged", left, volumes)
 	case j != nil && volumes > 0:
-		r.tallyOf(j).nears(left, volumes)
+		r.tallyOf(j).setRemaining(left, volumes)
 		r.reportJob(ctx, j, blockers, nil)
 	case j != nil:
-		r.tallyOf(j).nears(0, 0)
+		r.tallyOf(j).setRemaining(0, 0)
 		r.endJob(ctx, j, nil)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // Under a steady load every worker has just sealed a volume. That moves nothing.
 func TestRepair_ARebalanceGoesOnWhileVolumesAreSealed(t *testing.T) {
-	y := newYard(t, 4)
+	y := newRepairRig(t, 4)
 	y.lost = []*messages.ChangeMembers{}
 	y.sealed(1, "w-1", "w-2", "w-3")
 	filling := y.sealed(2, "w-1", "w-2", "w-4")
@@ -23,7 +23,7 @@ func TestRepair_ARebalanceGoesOnWhileVolumesAreSealed(t *testing.T) {
 	})
 	for range 200 {
 		for _, m := range filling.Members {
-			y.tell(m.Node, &messages.SettleVolumeReply{
+			y.send(m.Node, &messages.SettleVolumeReply{
 				Volume: 2, Generation: 1, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: filling.Digest,
 				End: 1000, Intact: true,
 			})
@@ -35,7 +35,7 @@ func TestRepair_ARebalanceGoesOnWhileVolumesAreSealed(t *testing.T) {
 				free = 1 << 36
 			}
 			if y.World.Elapsed()%time.Second < 100*time.Millisecond {
-				y.tell(node, &messages.CapacityReport{
+				y.send(node, &messages.CapacityReport{
 					Node: node, TotalBytes: 1 << 40, FreeBytes: free, AcceptsWrites: true, WritableBytes: free,
 				})
 			}

@@ -37,22 +37,22 @@ type Repair struct {
 	latency map[string]time.Duration
 	slow    []string // nodes whose disk is much slower than the others
 
-	copies   map[replication.Copy]*copying // settles under way
-	failed   map[replication.Copy]*failure
-	sound    map[replication.Copy]sound
-	changing map[uint64]time.Time // volumes with a proposal in flight
-	creating map[replication.JobKey]time.Time
-	tallies  map[uint64]*tally // by job
-	sweeps   map[string]*sweep // by node
-	scrubs   map[uint64]map[string]*messages.ScrubCopiesReply
-	asks     []ask        // of operators, that wait for the catalog
-	inDebt   [3]time.Time // since when each tier has lacked copies
-	lags     *messages.DescribeReplicationReply
-	unread   map[uint64][]unreadFile // by volume
-	rested   time.Time               // earliest next plan while the cluster is idle
-	uneven   time.Time               // next check for an automatic rebalance
+	copies           map[replication.Copy]*copying // settles under way
+	failed           map[replication.Copy]*failure
+	verified         map[replication.Copy]verifiedCopy
+	changing         map[uint64]time.Time // volumes with a proposal in flight
+	creating         map[replication.JobKey]time.Time
+	tallies          map[uint64]*tally // by job
+	sweeps           map[string]*sweep // by node
+	scrubs           map[uint64]map[string]*messages.ScrubCopiesReply
+	operatorRequests []operatorRequest // of operators, that wait for the catalog
+	inDebt           [3]time.Time      // since when each tier has lacked copies
+	lags             *messages.DescribeReplicationReply
+	unread           map[uint64][]unreadFile // by volume
+	idleUntil        time.Time               // earliest next plan while the cluster is idle
+	uneven           time.Time               // next check for an automatic rebalance
 
-	waiting map[askKey]bool        // for bandwidth
+	waiting map[bandwidthKey]bool  // for bandwidth
 	budget  pace.Bucket            // of all jobs together
 	budgets map[uint64]pace.Bucket // of each job that has its own limit
 }
@@ -75,8 +75,8 @@ type failure struct {
 	check  bool // of a copy that the row has as verified
 }
 
-// sound is a copy whose content has just been verified against its seal.
-type sound struct {
+// verifiedCopy is a copy whose content has just been verified against its seal.
+type verifiedCopy struct {
 	replicaGen uint64
 	at         time.Time
 }
@@ -86,8 +86,8 @@ type due struct{}
 const (
 	// restTicks is how many ticks pass between two plans while nothing changes.
 	restTicks = 5
-	// soundTicks is the number of ticks for which a copy that was read counts as sound.
-	soundTicks = 5
+	// verifiedTicks is the number of ticks for which a copy that was read counts as sound.
+	verifiedTicks = 5
 	// reportsBehind is how many capacity reports of a worker may have been on the way when its copies changed.
 	reportsBehind = 2
 	// orderAgain is the timeout after which an unanswered order is repeated.
@@ -95,8 +95,8 @@ const (
 	// copiesPerWorker and copiesInAll bound the copies in progress.
 	copiesPerWorker = 2
 	copiesInAll     = 32
-	// decisionPatience is how long a command is waited for before the step is taken again.
-	decisionPatience = 5 * time.Second
+	// decisionTimeout is how long a command is waited for before the step is taken again.
+	decisionTimeout = 5 * time.Second
 )
 
 // New makes the actor.
@@ -105,11 +105,11 @@ func New(cfg Config) *Repair {
 		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, space: make(map[string]*placement.Space),
 		behind: make(map[string]int), latency: make(map[string]time.Duration),
 		copies: make(map[replication.Copy]*copying), failed: make(map[replication.Copy]*failure),
-		sound: make(map[replication.Copy]sound), changing: make(map[uint64]time.Time),
+		verified: make(map[replication.Copy]verifiedCopy), changing: make(map[uint64]time.Time),
 		creating: make(map[replication.JobKey]time.Time), tallies: make(map[uint64]*tally),
 		sweeps: make(map[string]*sweep),
 		scrubs: make(map[uint64]map[string]*messages.ScrubCopiesReply), budgets: make(map[uint64]pace.Bucket),
-		waiting: make(map[askKey]bool), unread: make(map[uint64][]unreadFile),
+		waiting: make(map[bandwidthKey]bool), unread: make(map[uint64][]unreadFile),
 	}
 }
 
@@ -155,7 +155,7 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 	case *messages.ScrubCopiesReply:
 		r.onScrubbed(m)
 	default:
-		r.receiveQuestion(ctx, msg)
+		r.receiveRequest(ctx, msg)
 	}
 }
 
@@ -183,13 +183,14 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if s.Cluster.GetTerm() != r.cfg.Term || s.Cluster.GetGeneration() != r.cfg.Generation || s.Error != nil {
 		return
 	}
-	idle := r.status.GetApplied() == s.Applied && len(r.copies)+len(r.failed)+len(r.sound)+len(r.asks) == 0 &&
+	idle := r.status.GetApplied() == s.Applied &&
+		len(r.copies)+len(r.failed)+len(r.verified)+len(r.operatorRequests) == 0 &&
 		!slices.ContainsFunc(s.Jobs, active)
-	if idle && ctx.Now().Before(r.rested) {
+	if idle && ctx.Now().Before(r.idleUntil) {
 		r.sweepCopies(ctx)
 		return // nothing has been logged, and only disks may have changed
 	}
-	r.rested = ctx.Now().Add(restTicks * r.cfg.ReconcileTick)
+	r.idleUntil = ctx.Now().Add(restTicks * r.cfg.ReconcileTick)
 	r.status, r.rows = s, make(map[uint64]*messages.VolumeRow, len(s.Volumes))
 	for _, row := range s.Volumes {
 		r.rows[row.Id] = row
@@ -204,7 +205,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	r.repeatOrders(ctx)
 	r.sweepCopies(ctx)
 	r.driveScrubs(ctx)
-	r.answerQuestions(ctx)
+	r.answerRequests(ctx)
 }
 
 // forget drops outdated state: copies that no row has any more, failures that may be tried again, and changes whose
@@ -225,18 +226,18 @@ func (r *Repair) forget(now time.Time) {
 		}
 	}
 	r.forgetUnread(now)
-	for key, x := range r.sound {
-		if now.Sub(x.at) > soundTicks*r.cfg.ReconcileTick {
-			delete(r.sound, key)
+	for key, x := range r.verified {
+		if now.Sub(x.at) > verifiedTicks*r.cfg.ReconcileTick {
+			delete(r.verified, key)
 		}
 	}
 	for volume, since := range r.changing {
-		if now.Sub(since) > decisionPatience {
+		if now.Sub(since) > decisionTimeout {
 			delete(r.changing, volume)
 		}
 	}
 	for key, since := range r.creating {
-		if now.Sub(since) > decisionPatience {
+		if now.Sub(since) > decisionTimeout {
 			delete(r.creating, key)
 		}
 	}
@@ -252,8 +253,8 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		Settings: r.status.Cluster.Settings,
 		Brake:    r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
 		Settling: make(map[replication.Copy]bool, len(r.copies)), Failed: make(map[replication.Copy]string),
-		Sound:     make(map[replication.Copy]bool, len(r.sound)),
-		PerWorker: copiesPerWorker, Total: copiesInAll,
+		JustVerified: make(map[replication.Copy]bool, len(r.verified)),
+		PerWorker:    copiesPerWorker, Total: copiesInAll,
 	}
 	for key := range r.copies {
 		in.Settling[key] = true
@@ -263,8 +264,8 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 			in.Failed[key] = x.reason
 		}
 	}
-	for key, x := range r.sound {
-		in.Sound[key] = r.rows[key.Volume].MemberOn(key.Node).GetReplicaGen() == x.replicaGen
+	for key, x := range r.verified {
+		in.JustVerified[key] = r.rows[key.Volume].MemberOn(key.Node).GetReplicaGen() == x.replicaGen
 	}
 	for i, node := range r.status.WorkerNodes {
 		row := r.status.Workers[i]

@@ -15,8 +15,8 @@ import (
 	"tiercel/messages"
 )
 
-// yard is repair with workers that remember their orders.
-type yard struct {
+// repairRig is repair with workers that remember their orders.
+type repairRig struct {
 	*mastertest.Rig
 	cfg    Config
 	orders map[string][]proto.Message
@@ -31,8 +31,8 @@ type grantAt struct {
 	err   string
 }
 
-func newYard(t *testing.T, workers int) *yard {
-	y := &yard{
+func newRepairRig(t *testing.T, workers int) *repairRig {
+	y := &repairRig{
 		Rig: mastertest.New(t, workers), orders: make(map[string][]proto.Message),
 		copies: make(map[string][]*messages.VolumeReport),
 	}
@@ -50,7 +50,7 @@ func newYard(t *testing.T, workers int) *yard {
 	y.Spawn("m", "coordinator", y.commits)
 	y.Start("m", "repair", func() runtime.Actor { return New(y.cfg) })
 	for _, node := range y.Status.WorkerNodes {
-		y.tell(node, &messages.CapacityReport{
+		y.send(node, &messages.CapacityReport{
 			Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
 		})
 	}
@@ -58,7 +58,7 @@ func newYard(t *testing.T, workers int) *yard {
 }
 
 // commits does to the rows what apply would.
-func (y *yard) commits(ctx *runtime.Context, msg any) {
+func (y *repairRig) commits(ctx *runtime.Context, msg any) {
 	if m, ok := msg.(*messages.Commit); ok {
 		for _, cmd := range m.Commands {
 			if change := cmd.GetChangeMembers(); change != nil && y.lost != nil {
@@ -76,7 +76,7 @@ func (y *yard) commits(ctx *runtime.Context, msg any) {
 	y.Coordinator(ctx, msg)
 }
 
-func (y *yard) worker(ctx *runtime.Context, node string, msg any) {
+func (y *repairRig) worker(ctx *runtime.Context, node string, msg any) {
 	switch m := msg.(type) {
 	case *messages.ReportVolumes:
 		ctx.SendBulk(ctx.Sender(), &messages.ReportVolumesReply{
@@ -89,8 +89,8 @@ func (y *yard) worker(ctx *runtime.Context, node string, msg any) {
 	}
 }
 
-// tell sends something to repair as a worker.
-func (y *yard) tell(node string, msg proto.Message) {
+// send sends something to repair as a worker.
+func (y *repairRig) send(node string, msg proto.Message) {
 	if node == "m" {
 		return
 	}
@@ -99,7 +99,7 @@ func (y *yard) tell(node string, msg proto.Message) {
 }
 
 // sealed adds a sealed volume of tier 1 with whole copies on nodes.
-func (y *yard) sealed(id uint64, nodes ...string) *messages.VolumeRow {
+func (y *repairRig) sealed(id uint64, nodes ...string) *messages.VolumeRow {
 	row := &messages.VolumeRow{
 		Id: id, Tier: 1, State: messages.VolumeState_SEALED, Generation: 1, SealedEnd: 1000, CommittedEnd: 1000,
 		LiveBytes: 900, Digest: []byte("d"),
@@ -117,10 +117,10 @@ func (y *yard) sealed(id uint64, nodes ...string) *messages.VolumeRow {
 }
 
 // keepReporting lets every worker tell of its disk once a second, as real ones do.
-func (y *yard) keepReporting() {
+func (y *repairRig) keepReporting() {
 	y.World.At(time.Second, func() {
 		for _, node := range y.Status.WorkerNodes {
-			y.tell(node, &messages.CapacityReport{
+			y.send(node, &messages.CapacityReport{
 				Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
 			})
 		}
@@ -138,7 +138,7 @@ func dropped(orders []proto.Message) (out []*messages.DropCopy) {
 }
 
 func TestRepair_DeletesExactlyTheCopiesThatNoRowNames(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	y.sealed(1, "w-1", "w-2", "w-3")
 	y.copies["w-1"] = append(y.copies["w-1"],
 		&messages.VolumeReport{Volume: 2, Generation: 1, ReplicaGen: 77, End: 500, Sealed: true}, // dropped long ago
@@ -158,7 +158,7 @@ func TestRepair_DeletesExactlyTheCopiesThatNoRowNames(t *testing.T) {
 }
 
 func TestRepair_ACopyThatAppearsWhileItIsAskedIsNotDeleted(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	y.sealed(1, "w-1", "w-2")
 	// The worker reports a copy whose membership the newest rows have and older ones had not.
 	y.copies["w-3"] = []*messages.VolumeReport{{Volume: 1, Generation: 1, ReplicaGen: 999, End: 1000, Sealed: true}}
@@ -171,7 +171,7 @@ func TestRepair_ACopyThatAppearsWhileItIsAskedIsNotDeleted(t *testing.T) {
 }
 
 func TestRepair_DoesNothingOnRowsOfAnotherMaster(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	y.Status.Cluster.Term = 6 // this master's start is not in the log yet
 	y.copies["w-1"] = []*messages.VolumeReport{{Volume: 2, Generation: 1, ReplicaGen: 77, End: 500}}
 	y.World.Run(5 * time.Second)
@@ -180,7 +180,7 @@ func TestRepair_DoesNothingOnRowsOfAnotherMaster(t *testing.T) {
 }
 
 func TestRepair_AMissingFileAndAShortOneAreMarkedDamaged(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	y.sealed(1, "w-1", "w-2", "w-3")
 	y.sealed(2, "w-1", "w-2", "w-3")
 	y.keepReporting()
@@ -200,17 +200,17 @@ func TestRepair_AMissingFileAndAShortOneAreMarkedDamaged(t *testing.T) {
 // Found by a seed: the job was done while a worker was away with a copy for it, which
 // then asked for bandwidth for ever.
 func TestRepair_GrantsBytesOfAJobThatIsDoneButNotOfOneThatWasCancelled(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	y.Status.Jobs = []*messages.JobRow{
 		{Id: 5, Kind: messages.JobKind_REPAIR, Subject: "a", State: messages.JobState_DONE},
 		{Id: 6, Kind: messages.JobKind_REPAIR, Subject: "b", State: messages.JobState_CANCELLED},
 	}
 	y.World.Run(time.Second)
-	y.tell("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 1}, Job: 5, Bytes: 100})
+	y.send("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 1}, Job: 5, Bytes: 100})
 	y.World.Run(time.Second)
 	require.Len(t, y.grants, 1)
 	assert.EqualValues(t, 100, y.grants[0].bytes)
-	y.tell("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 2}, Job: 6, Bytes: 100})
+	y.send("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 2}, Job: 6, Bytes: 100})
 	y.World.Run(time.Second)
 	require.Len(t, y.grants, 2)
 	assert.Equal(t, "unavailable", y.grants[1].err)
@@ -218,7 +218,7 @@ func TestRepair_GrantsBytesOfAJobThatIsDoneButNotOfOneThatWasCancelled(t *testin
 
 // Found by seed 60128: a master that had heard of nobody yet ended a scrub at once.
 func TestRepair_AScrubWaitsForWorkersThatHaveNotReportedToANewMaster(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_SCRUB, State: messages.JobState_RUNNING}}
 	ended := func() bool {
 		return slices.ContainsFunc(y.Logged, func(c *messages.Command) bool {
@@ -250,7 +250,7 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 		{"it has all of it", []string{"w-1"}, &messages.SettleVolumeReply{Intact: true, End: 1000}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			y := newYard(t, 3)
+			y := newRepairRig(t, 3)
 			y.keepReporting()
 			row := y.sealed(1, tc.nodes...)
 			for _, m := range row.Members {
@@ -261,7 +261,7 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 			r := tc.reply
 			r.Header, r.Volume, r.Node, r.Generation, r.ReplicaGen = &messages.Header{}, 1, "w-1", 1, 10
 			r.Error = &messages.Error{Code: "unavailable", Message: "the copy is not whole"}
-			y.tell("w-1", r)
+			y.send("w-1", r)
 			y.World.Run(3 * time.Second)
 			var logged []*messages.TruncateVolume
 			for _, cmd := range y.Logged {
@@ -282,7 +282,7 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 }
 
 func TestRepair_BandwidthStaysWithinTheLimitOfTheClusterAndOfTheJob(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	const limit, own = 1 << 20, 256 << 10
 	y.Status.Cluster.Settings.BackgroundBytesPerSecond = limit
 	y.Status.Jobs = []*messages.JobRow{
@@ -294,14 +294,14 @@ func TestRepair_BandwidthStaysWithinTheLimitOfTheClusterAndOfTheJob(t *testing.T
 	began := y.World.Elapsed()
 	const piece = 128 << 10
 	for i := range uint64(40) {
-		y.tell("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 100 + i}, Job: 5, Bytes: piece})
+		y.send("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 100 + i}, Job: 5, Bytes: piece})
 	}
 	for i := range uint64(8) {
-		y.tell("w-2", &messages.AskBandwidth{Header: &messages.Header{Request: 100 + i}, Job: 6, Bytes: piece})
+		y.send("w-2", &messages.AskBandwidth{Header: &messages.Header{Request: 100 + i}, Job: 6, Bytes: piece})
 	}
 	// Who waits long asks again: that is the same question.
-	y.tell("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 139}, Job: 5, Bytes: piece})
-	y.tell("w-3", &messages.AskBandwidth{Header: &messages.Header{}, Job: 7, Bytes: piece})
+	y.send("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: 139}, Job: 5, Bytes: piece})
+	y.send("w-3", &messages.AskBandwidth{Header: &messages.Header{}, Job: 7, Bytes: piece})
 	y.World.Run(10 * time.Second)
 	require.Len(t, y.grants, 49)
 	refused, sum := 0, uint64(0)
@@ -320,7 +320,7 @@ func TestRepair_BandwidthStaysWithinTheLimitOfTheClusterAndOfTheJob(t *testing.T
 
 // What is refused because it would have to wait too long is not taken from anybody else.
 func TestRepair_BandwidthThatWasRefusedIsThereForOthers(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	const limit, own = 1 << 20, 16 << 10
 	y.Status.Cluster.Settings.BackgroundBytesPerSecond = limit
 	y.Status.Jobs = []*messages.JobRow{
@@ -329,7 +329,7 @@ func TestRepair_BandwidthThatWasRefusedIsThereForOthers(t *testing.T) {
 	}
 	y.World.Run(time.Second)
 	ask := func(request, job, bytes uint64) {
-		y.tell("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: request}, Job: job, Bytes: bytes})
+		y.send("w-1", &messages.AskBandwidth{Header: &messages.Header{Request: request}, Job: job, Bytes: bytes})
 		y.World.Run(100 * time.Millisecond)
 	}
 	for i := range uint64(50) {

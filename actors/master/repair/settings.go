@@ -26,10 +26,11 @@ func (r *Repair) changeCluster(
 			ctx.Send(to, reply)
 			return
 		}
-		r.asks = append(r.asks, ask{to: to, since: ctx.Now(), then: func(ctx *runtime.Context, _ *actor.PID) {
-			reply.Cluster, reply.Warnings = r.cluster(), shortage.New(before, r.lacks())
-			then(ctx, reply)
-		}})
+		r.operatorRequests = append(r.operatorRequests, operatorRequest{to: to, since: ctx.Now(),
+			then: func(ctx *runtime.Context, _ *actor.PID) {
+				reply.Cluster, reply.Warnings = r.cluster(), shortage.New(before, r.lacks())
+				then(ctx, reply)
+			}})
 		r.readCatalog(ctx)
 	})
 }
@@ -67,7 +68,7 @@ func (r *Repair) withJob(
 		ctx.Send(to, reply)
 		return
 	}
-	r.asks = append(r.asks, ask{
+	r.operatorRequests = append(r.operatorRequests, operatorRequest{
 		to: to, since: since,
 		then: func(ctx *runtime.Context, to *actor.PID) { r.withJob(ctx, to, key, after, reply, since) },
 	})

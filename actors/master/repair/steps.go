@@ -27,9 +27,9 @@ func (r *Repair) act(ctx *runtime.Context, s *replication.Step) {
 		return
 	}
 	switch s.Kind {
-	case replication.AddMember:
+	case replication.AddReplica:
 		r.changeMembers(ctx, row, s, nil)
-	case replication.RemoveMember:
+	case replication.RemoveReplica:
 		if m := row.MemberOn(s.Node); m != nil {
 			r.changeMembers(ctx, row, s, m)
 		}
@@ -153,7 +153,7 @@ func (r *Repair) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) 
 	}
 	if err := m.Error.Err("settle volume"); err != nil {
 		delete(r.copies, key)
-		if !r.rests(c.job) {
+		if !r.isSuspended(c.job) {
 			r.fail(ctx, key, err)
 		}
 		r.truncate(ctx, m)
@@ -161,7 +161,7 @@ func (r *Repair) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) 
 		return
 	}
 	if c.job != 0 { // each byte has just come from another copy, or was read
-		r.sound[key] = sound{m.ReplicaGen, ctx.Now()}
+		r.verified[key] = verifiedCopy{m.ReplicaGen, ctx.Now()}
 	}
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
 		Volume: m.Volume, Generation: m.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: m.Digest,
@@ -183,8 +183,8 @@ func (r *Repair) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) 
 	})
 }
 
-// rests reports whether a job was paused or cancelled. Its copies stop where they are, and that is no failure.
-func (r *Repair) rests(job uint64) bool {
+// isSuspended reports whether a job was paused or cancelled. Its copies stop where they are, and that is no failure.
+func (r *Repair) isSuspended(job uint64) bool {
 	s := r.job(job).GetState()
 	return s == messages.JobState_PAUSED || s == messages.JobState_CANCELLED
 }
@@ -201,7 +201,7 @@ func (r *Repair) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
 	switch err := m.Error.Err("verify a copy"); model.CodeOf(err) {
 	case "":
 		delete(r.failed, key)
-		r.sound[key] = sound{m.ReplicaGen, ctx.Now()}
+		r.verified[key] = verifiedCopy{m.ReplicaGen, ctx.Now()}
 		r.readCatalog(ctx)
 	case model.CodeCorrupt, model.CodeConflict:
 		r.markDamaged(ctx, row, member, err.Error())

@@ -15,14 +15,14 @@ import (
 
 // sweep compares all copies on one worker with the catalog.
 type sweep struct {
-	asked   time.Time
-	request uint64                            // of the page under way; 0: none
-	reports map[uint64]*messages.VolumeReport // so far
-	before  map[uint64]*messages.VolumeMember // verified members on this worker when it was asked
-	after   uint64                            // compare only with a lookup whose number is higher
-	whole   bool                              // every page has come
-	next    time.Time                         // not asked before
-	judged  time.Time                         // when the previous sweep finished
+	requestedAt time.Time
+	request     uint64                            // of the page under way; 0: none
+	reports     map[uint64]*messages.VolumeReport // so far
+	before      map[uint64]*messages.VolumeMember // verified members on this worker when it was asked
+	after       uint64                            // compare only with a lookup whose number is higher
+	whole       bool                              // every page has come
+	next        time.Time                         // not asked before
+	finishedAt  time.Time                         // when the previous sweep finished
 }
 
 // sweepEveryTicks is the pause between two sweeps of a worker. A sweep finds copies that are left over because a
@@ -45,14 +45,16 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		}
 		switch {
 		case s.whole && r.lookup > s.after:
-			r.judgeSweep(ctx, node, s)
-			*s = sweep{next: now.Add(sweepEveryTicks * r.cfg.ReconcileTick), judged: now}
+			r.reconcileSweep(ctx, node, s)
+			*s = sweep{next: now.Add(sweepEveryTicks * r.cfg.ReconcileTick), finishedAt: now}
 		case s.whole:
-		case s.request != 0 && now.Sub(s.asked) < orderAgain:
+		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain:
 		case now.Before(s.next):
 		default:
-			*s = sweep{reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(node), judged: s.judged}
-			r.askPage(ctx, node, s, 0)
+			*s = sweep{
+				reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(node), finishedAt: s.finishedAt,
+			}
+			r.requestPage(ctx, node, s, 0)
 		}
 	}
 }
@@ -67,8 +69,8 @@ func (r *Repair) verifiedOn(node string) map[uint64]*messages.VolumeMember {
 	return out
 }
 
-func (r *Repair) askPage(ctx *runtime.Context, node string, s *sweep, after uint64) {
-	s.request, s.asked = ctx.Rand()|1, ctx.Now()
+func (r *Repair) requestPage(ctx *runtime.Context, node string, s *sweep, after uint64) {
+	s.request, s.requestedAt = ctx.Rand()|1, ctx.Now()
 	m := &messages.ReportVolumes{Header: r.header(), After: after}
 	m.Header.Request = s.request
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), r.cfg.WorkerPath), m)
@@ -89,20 +91,21 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 		s.reports[report.Volume], last = report, report.Volume
 	}
 	if m.More && last > 0 {
-		r.askPage(ctx, m.Node, s, last)
+		r.requestPage(ctx, m.Node, s, last)
 		return
 	}
 	s.whole, s.after = true, r.lookup // the read of the next tick is new enough
 }
 
-// judgeSweep acts on the differences between a worker's copies and the catalog. The rows are newer than the reports, so
-// a copy that is no member, or whose volume was dropped, can be deleted. A copy or volume that this log never created
-// may be newer than the rows, so it is adopted or set aside, never deleted.
-func (r *Repair) judgeSweep(ctx *runtime.Context, node string, s *sweep) {
+// reconcileSweep acts on the differences between a worker's copies and the catalog. The rows are newer than the
+// reports, so a copy that is no member, or whose volume was dropped, can be deleted. A copy or volume that this log
+// never created may be newer than the rows, so it is adopted or set aside, never deleted.
+func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
 		report, row := s.reports[id], r.rows[id]
 		m := row.MemberOn(node)
-		unknown := !catalog.Gave(r.cluster(), report.ReplicaGen) && (m == nil || m.ReplicaGen != report.ReplicaGen)
+		unknown := !catalog.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
+			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
 		case r.adopt(ctx, node, row, m, report):
 		case row == nil && catalog.MayBeData(r.cluster(), id):
@@ -115,7 +118,7 @@ func (r *Repair) judgeSweep(ctx *runtime.Context, node string, s *sweep) {
 			r.drop(ctx, node, id, report.ReplicaGen, false, "its volume was dropped")
 		case row.State == messages.VolumeState_OPEN:
 		case unknown && !m.GetVerified():
-			if r.seenElsewhere(row, node, s.asked) {
+			if r.seenElsewhere(row, node, s.requestedAt) {
 				r.drop(ctx, node, id, report.ReplicaGen, true, lostPart)
 			}
 		case m == nil:
@@ -144,7 +147,8 @@ const lostPart = "it was made in a part of the log that the cluster has lost: " 
 func (r *Repair) seenElsewhere(row *messages.VolumeRow, node string, before time.Time) bool {
 	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		s := r.sweeps[m.Node]
-		return m.Node != node && m.Verified && !m.Damaged && s != nil && !s.judged.IsZero() && s.judged.Before(before)
+		return m.Node != node && m.Verified && !m.Damaged && s != nil && !s.finishedAt.IsZero() &&
+			s.finishedAt.Before(before)
 	})
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 // leaving has a volume on w-1, which is drained, and on w-2, which can hold it; w-3 cannot.
-func leaving(t *testing.T) *yard {
-	y := newYard(t, 3)
+func leaving(t *testing.T) *repairRig {
+	y := newRepairRig(t, 3)
 	y.lost = []*messages.ChangeMembers{}
 	y.sealed(1, "w-1", "w-2")
 	for i, node := range y.Status.WorkerNodes {
@@ -35,7 +35,7 @@ func leaving(t *testing.T) *yard {
 	return y
 }
 
-func (y *yard) verifies() (out []*messages.VerifyCopy) {
+func (y *repairRig) verifies() (out []*messages.VerifyCopy) {
 	for _, o := range y.orders["w-2"] {
 		if v, ok := o.(*messages.VerifyCopy); ok {
 			out = append(out, v)
@@ -46,7 +46,7 @@ func (y *yard) verifies() (out []*messages.VerifyCopy) {
 
 // Found by hand: a repair that restored a copy which an earlier job had brought counted for nobody.
 func TestRepair_ARestoredCopyCountsForTheJobThatRestoresIt(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	row := y.sealed(1, "w-1", "w-2", "w-3")
 	row.Members[0].Verified, row.Members[0].Damaged, row.Members[0].Job = false, true, 4
 	y.Status.Jobs = []*messages.JobRow{
@@ -60,7 +60,7 @@ func TestRepair_ARestoredCopyCountsForTheJobThatRestoresIt(t *testing.T) {
 }
 
 func TestRepair_ACopyThatStopsBecauseItsJobIsPausedIsNoFailure(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	row := y.sealed(1, "w-1", "w-2", "w-3")
 	row.Members[0].Verified, row.Members[0].Job = false, 5
 	job := &messages.JobRow{Id: 5, Kind: messages.JobKind_REPAIR, Subject: "w-9", State: messages.JobState_RUNNING}
@@ -76,7 +76,7 @@ func TestRepair_ACopyThatStopsBecauseItsJobIsPausedIsNoFailure(t *testing.T) {
 
 	job.State = messages.JobState_PAUSED
 	y.World.Run(2 * time.Second)
-	y.tell("w-1", stops)
+	y.send("w-1", stops)
 	y.World.Run(time.Second)
 	job.State = messages.JobState_RUNNING
 	y.World.Run(2 * time.Second)
@@ -86,7 +86,7 @@ func TestRepair_ACopyThatStopsBecauseItsJobIsPausedIsNoFailure(t *testing.T) {
 	}
 
 	ordered = len(y.orders["w-1"])
-	y.tell("w-1", stops)
+	y.send("w-1", stops)
 	y.World.Run(4 * time.Second)
 	assert.Len(t, y.orders["w-1"], ordered, "while it runs it is one, and rests")
 }
@@ -94,17 +94,17 @@ func TestRepair_ACopyThatStopsBecauseItsJobIsPausedIsNoFailure(t *testing.T) {
 func TestRepair_ACopyGoesWhenAnotherOneWasReadAMomentAgo(t *testing.T) {
 	y := leaving(t)
 	require.Len(t, y.verifies(), 1)
-	ask := y.verifies()[0]
+	req := y.verifies()[0]
 	assert.True(t, proto.Equal(&messages.VerifyCopy{
-		Header: ask.Header, Volume: 1, Generation: 1, ReplicaGen: 11, SealedEnd: 1000,
-	}, ask))
+		Header: req.Header, Volume: 1, Generation: 1, ReplicaGen: 11, SealedEnd: 1000,
+	}, req))
 	y.World.Run(25 * time.Second)
 	assert.Len(t, y.verifies(), 3, "an order that is not answered is repeated")
 	assert.Empty(t, y.lost)
-	y.tell("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 10, Node: "w-2"})
+	y.send("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 10, Node: "w-2"})
 	y.World.Run(time.Second)
 	assert.Empty(t, y.lost, "the answer of an earlier copy says nothing")
-	y.tell("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 11, Node: "w-2"})
+	y.send("w-2", &messages.VerifyCopyReply{Volume: 1, ReplicaGen: 11, Node: "w-2"})
 	y.World.Run(time.Second)
 	require.NotEmpty(t, y.lost)
 	assert.True(t, proto.Equal(&messages.MemberRef{Node: "w-1", ReplicaGen: 10}, y.lost[0].Remove[0]))
@@ -117,7 +117,7 @@ func TestRepair_ACopyGoesWhenAnotherOneWasReadAMomentAgo(t *testing.T) {
 // Found by a newcomer: a job that was cancelled kept the tier from following a later change.
 func TestRepair_AChangeOfATierIsFollowedWhateverWasCancelledBefore(t *testing.T) {
 	for changed, want := range map[int64]bool{0: false, 900: false, 1100: true} {
-		y := newYard(t, 3)
+		y := newRepairRig(t, 3)
 		y.keepReporting()
 		y.World.Run(2 * time.Second)
 		row := y.sealed(1, "w-1")
@@ -143,7 +143,7 @@ func TestRepair_ACopyThatIsNotSoundKeepsTheOtherOne(t *testing.T) {
 	for code, damaged := range map[string]bool{"corrupt": true, "conflict": true, "unavailable": false} {
 		t.Run(code, func(t *testing.T) {
 			y := leaving(t)
-			y.tell("w-2", &messages.VerifyCopyReply{
+			y.send("w-2", &messages.VerifyCopyReply{
 				Volume: 1, ReplicaGen: 11, Node: "w-2", Error: &messages.Error{Code: code, Message: "the disk hums"},
 			})
 			y.World.Run(5 * time.Second)
@@ -161,7 +161,7 @@ func TestRepair_ACopyThatIsNotSoundKeepsTheOtherOne(t *testing.T) {
 }
 
 func TestRepair_NamesTheFilesThatNobodyCanReadWhileTheyAre(t *testing.T) {
-	y := newYard(t, 3)
+	y := newRepairRig(t, 3)
 	row := y.sealed(1, "w-1")
 	row.State, row.Members[0].Verified, row.Members[0].Damaged, row.Members[0].Job =
 		messages.VolumeState_RETIRING, false, true, 3
@@ -169,10 +169,10 @@ func TestRepair_NamesTheFilesThatNobodyCanReadWhileTheyAre(t *testing.T) {
 	long := "/" + strings.Repeat("ä", 500)
 	tell := func(from, to int) {
 		for n := from; n < to; n++ {
-			y.tell("w-1", &messages.FileUnread{
+			y.send("w-1", &messages.FileUnread{
 				Volume: 1, Tenant: "acme", Path: fmt.Sprintf("%s%d", long, n), Version: uint64(n),
 			})
-			y.tell("w-1", &messages.FileUnread{
+			y.send("w-1", &messages.FileUnread{
 				Volume: 1, Tenant: "acme", Path: fmt.Sprintf("%s%d", long, n), Version: uint64(n),
 			})
 		}

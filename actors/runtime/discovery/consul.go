@@ -38,14 +38,14 @@ func (f *Finder) consulConfig() (*api.Config, error) {
 		return nil, model.Errorf(model.CodeInvalidArgument, "discovery",
 			"the CONSUL_ variables for TLS cannot be used: %w", err)
 	}
-	client.Transport = &patient{finder: f, base: &lasting{base: client.Transport, token: conf.Token}}
+	client.Transport = &backoffTransport{finder: f, base: &consulProvider{base: client.Transport, token: conf.Token}}
 	conf.HttpClient = client
 	return conf, nil
 }
 
-// lasting works around two gaps in the Consul provider. It registers the service again if the agent has removed it,
-// which happens after a minute of failed checks. It also adds the token to the watch request, which lacks it.
-type lasting struct {
+// consulProvider works around two gaps in the Consul provider. It registers the service again if the agent has removed
+// it, which happens after a minute of failed checks. It also adds the token to the watch request, which lacks it.
+type consulProvider struct {
 	base  http.RoundTripper
 	token string
 
@@ -55,7 +55,7 @@ type lasting struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (l *lasting) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *consulProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 	if l.token != "" && r.Header.Get("X-Consul-Token") == "" {
 		r = r.Clone(r.Context())
 		r.Header.Set("X-Consul-Token", l.token)
@@ -73,7 +73,7 @@ func (l *lasting) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // keep remembers a registration.
-func (l *lasting) keep(r *http.Request) error {
+func (l *consulProvider) keep(r *http.Request) error {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (l *lasting) keep(r *http.Request) error {
 }
 
 // again repeats the registration. If that fails, the next update of the check retries it.
-func (l *lasting) again(update *http.Request) {
+func (l *consulProvider) again(update *http.Request) {
 	l.mu.Lock()
 	kept, body := l.registration, l.body
 	l.mu.Unlock()

@@ -40,7 +40,7 @@ const (
 	repeatEvery = 10 * time.Second // between reports of unchanged addresses
 	retryEvery  = 5 * time.Second  // after a failed start
 	slowStart   = 10 * time.Second // until a warning that the service does not answer
-	settleTime  = 2 * time.Second  // Look's wait for nodes, once the service was reached
+	lookupWait  = 2 * time.Second  // Look's wait for nodes, once the service was reached
 	stopTime    = 3 * time.Second
 )
 
@@ -54,11 +54,11 @@ type Finder struct {
 	stop    chan struct{}
 	changed chan struct{} // buffer of one
 
-	mu      sync.Mutex
-	latest  []string
-	known   bool // latest came from the service
-	running *carrier
-	looked  *carrier // of the last Look
+	mu         sync.Mutex
+	latest     []string
+	known      bool // latest came from the service
+	running    *carrier
+	lastLookup *carrier // of the last Look
 }
 
 // New checks cfg and the environment, without contacting the service. Errors: invalid_argument.
@@ -101,7 +101,7 @@ func (f *Finder) Start(address string, tell func(addresses []string)) {
 
 // run starts the provider, however long that takes.
 func (f *Finder) run(address string) {
-	if !f.lookIsOver() {
+	if !f.awaitLookup() {
 		return
 	}
 	var c *carrier
@@ -134,17 +134,17 @@ func (f *Finder) run(address string) {
 	}
 }
 
-// lookIsOver waits until the provider of the last Look has shut down, because its shutdown could remove a new
+// awaitLookup waits until the provider of the last Look has shut down, because its shutdown could remove a new
 // registration. It returns false if the Finder stops first.
-func (f *Finder) lookIsOver() bool {
+func (f *Finder) awaitLookup() bool {
 	f.mu.Lock()
-	looked := f.looked
+	lookup := f.lastLookup
 	f.mu.Unlock()
-	if looked == nil {
+	if lookup == nil {
 		return true
 	}
 	select {
-	case <-looked.ended:
+	case <-lookup.ended:
 		return true
 	case <-f.stop:
 		return false
@@ -188,9 +188,9 @@ func (f *Finder) repeat(tell func([]string)) {
 	}
 }
 
-// Look returns the registered addresses, without registering this node. It returns none if the service answers and
+// Lookup returns the registered addresses, without registering this node. It returns none if the service answers and
 // shows no node for two seconds. Errors: unavailable if the service does not answer before ctx ends.
-func (f *Finder) Look(ctx context.Context) ([]string, error) {
+func (f *Finder) Lookup(ctx context.Context) ([]string, error) {
 	found, failed := make(chan []string, 1), make(chan error, 1)
 	c, err := f.carry("127.0.0.1:1", func(addresses []string) {
 		select {
@@ -204,7 +204,7 @@ func (f *Finder) Look(ctx context.Context) ([]string, error) {
 	// On shutdown the Kubernetes provider removes this pod's labels, even if it registered nothing. That must finish
 	// before this node registers.
 	f.mu.Lock()
-	f.looked = c
+	f.lastLookup = c
 	f.mu.Unlock()
 	defer f.shutDown(c)
 	go func() {
@@ -215,9 +215,9 @@ func (f *Finder) Look(ctx context.Context) ([]string, error) {
 		c.started <- err == nil
 		failed <- err
 	}()
-	ticks := time.NewTicker(settleTime / 20)
+	ticks := time.NewTicker(lookupWait / 20)
 	defer ticks.Stop()
-	for quiet := time.Duration(0); quiet < settleTime; {
+	for quiet := time.Duration(0); quiet < lookupWait; {
 		select {
 		case addresses := <-found:
 			return addresses, nil
@@ -229,7 +229,7 @@ func (f *Finder) Look(ctx context.Context) ([]string, error) {
 			return nil, f.unanswered(ctx.Err())
 		case <-ticks.C:
 			if f.reached.Load() {
-				quiet += settleTime / 20
+				quiet += lookupWait / 20
 			}
 		}
 	}

@@ -20,19 +20,19 @@ import (
 	"tiercel/cluster/model"
 )
 
-// told gathers what a node is told.
-type told struct {
+// recorder gathers what a node is told.
+type recorder struct {
 	mu        sync.Mutex
 	addresses []string
 }
 
-func (t *told) tell(addresses []string) {
+func (t *recorder) record(addresses []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.addresses = addresses
 }
 
-func (t *told) now() []string {
+func (t *recorder) now() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.addresses
@@ -47,40 +47,40 @@ func newFinder(t *testing.T, cfg Config) *Finder {
 }
 
 // start starts a node of a service and ends it with the test.
-func start(t *testing.T, cfg Config, address string) (*Finder, *told) {
+func start(t *testing.T, cfg Config, address string) (*Finder, *recorder) {
 	t.Helper()
-	f, heard := newFinder(t, cfg), &told{}
-	f.Start(address, heard.tell)
-	return f, heard
+	f, received := newFinder(t, cfg), &recorder{}
+	f.Start(address, received.record)
+	return f, received
 }
 
-// patience is for a machine on which a sync of the disk takes seconds.
-const patience = 2 * time.Minute
+// waitTimeout is for a machine on which a sync of the disk takes seconds.
+const waitTimeout = 2 * time.Minute
 
-func look(t *testing.T, cfg Config) ([]string, error) {
+func lookup(t *testing.T, cfg Config) ([]string, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	return newFinder(t, cfg).Look(ctx)
+	return newFinder(t, cfg).Lookup(ctx)
 }
 
 // findEachOther is what every service must do; address gives each node its config.
 func findEachOther(t *testing.T, config func(node int) Config) {
 	t.Helper()
-	others, err := look(t, config(0))
+	others, err := lookup(t, config(0))
 	require.NoError(t, err)
 	assert.Empty(t, others, "nobody is registered yet")
 
-	a, heardA := start(t, config(0), "127.0.0.1:7001")
-	b, heardB := start(t, config(1), "127.0.0.1:7002")
+	a, receivedA := start(t, config(0), "127.0.0.1:7001")
+	b, receivedB := start(t, config(1), "127.0.0.1:7002")
 	defer a.Stop()
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
-		assert.Equal(c, []string{"127.0.0.1:7002"}, heardA.now())
-		assert.Equal(c, []string{"127.0.0.1:7001"}, heardB.now())
-	}, patience, 50*time.Millisecond)
+		assert.Equal(c, []string{"127.0.0.1:7002"}, receivedA.now())
+		assert.Equal(c, []string{"127.0.0.1:7001"}, receivedB.now())
+	}, waitTimeout, 50*time.Millisecond)
 	// After a pause their registrations may have run out for a moment.
 	for others = nil; len(others) == 0; {
-		others, err = look(t, config(2))
+		others, err = lookup(t, config(2))
 		require.NoError(t, err)
 		assert.Subset(t, []string{"127.0.0.1:7001", "127.0.0.1:7002"}, others)
 	}
@@ -88,9 +88,9 @@ func findEachOther(t *testing.T, config func(node int) Config) {
 	b.Stop()
 	_, heardC := start(t, config(1), "127.0.0.1:7003")
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
-		assert.Equal(c, []string{"127.0.0.1:7003"}, heardA.now(), "who left is not told any more, who came is")
+		assert.Equal(c, []string{"127.0.0.1:7003"}, receivedA.now(), "who left is not told any more, who came is")
 		assert.Equal(c, []string{"127.0.0.1:7001"}, heardC.now())
-	}, patience, 50*time.Millisecond)
+	}, waitTimeout, 50*time.Millisecond)
 }
 
 func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
@@ -110,7 +110,7 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			_, err := asked.Get(t.Context(), "x")
 			assert.NoError(c, err)
-		}, patience, 100*time.Millisecond)
+		}, waitTimeout, 100*time.Millisecond)
 		return func() {
 			_ = cmd.Process.Kill() // it may have ended
 			_ = cmd.Wait()
@@ -122,7 +122,7 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 	findEachOther(t, config)
 
 	// Another name that begins alike is another cluster.
-	others, err := look(t, Config{Kind: Etcd, Address: []string{client}, Name: "m"})
+	others, err := lookup(t, Config{Kind: Etcd, Address: []string{client}, Name: "m"})
 	require.NoError(t, err)
 	assert.Empty(t, others)
 
@@ -131,7 +131,7 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 	_, before := start(t, config(0), "127.0.0.1:7011")
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		assert.NotEmpty(c, before.now())
-	}, patience, 50*time.Millisecond)
+	}, waitTimeout, 50*time.Millisecond)
 	kill()
 	_, during := start(t, config(0), "127.0.0.1:7012")
 	assert.Never(t, func() bool { return len(during.now()) > 0 }, 5*time.Second, 100*time.Millisecond)
@@ -139,7 +139,7 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		assert.Contains(c, during.now(), "127.0.0.1:7011")
 		assert.Contains(c, before.now(), "127.0.0.1:7012")
-	}, patience, 100*time.Millisecond)
+	}, waitTimeout, 100*time.Millisecond)
 
 	// Registrations that run out, under a pause of their nodes say, return.
 	asked := connected(t, client)
@@ -147,16 +147,16 @@ func TestEtcd_NodesFindEachOtherAndAnOutageHarmsNobody(t *testing.T) {
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		first = registered(c, asked, "127.0.0.1:7012")
 		assert.NotZero(c, first)
-	}, patience, 50*time.Millisecond)
+	}, waitTimeout, 50*time.Millisecond)
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		// Not asked whether anybody has seen it away: it is back within a moment.
 		if !assert.Greater(c, registered(c, asked, "127.0.0.1:7012"), first) {
 			revokeAll(t, asked)
 		}
-	}, patience, 500*time.Millisecond)
+	}, waitTimeout, 500*time.Millisecond)
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		assert.Contains(c, before.now(), "127.0.0.1:7012")
-	}, patience, 50*time.Millisecond)
+	}, waitTimeout, 50*time.Millisecond)
 }
 
 // connected is a client of an etcd.
@@ -182,7 +182,7 @@ func revokeAll(t *testing.T, client *clientv3.Client) {
 
 // registered is the revision at which the entry of a node was made; 0: there is none.
 func registered(c *assert.CollectT, client *clientv3.Client, node string) (revision int64) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	all, err := client.Get(ctx, "", clientv3.WithPrefix())
 	require.NoError(c, err)
@@ -204,10 +204,10 @@ func TestConsul_NodesFindEachOtherAndAForgottenOneIsToldAgain(t *testing.T) {
 	assert.Zero(t, agent.withoutToken(), "requests without the token")
 
 	agent.forget()
-	_, heard := start(t, config(0), "127.0.0.1:7009")
+	_, received := start(t, config(0), "127.0.0.1:7009")
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
-		assert.Contains(c, heard.now(), "127.0.0.1:7003", "the agent had forgotten it")
-	}, patience, 50*time.Millisecond)
+		assert.Contains(c, received.now(), "127.0.0.1:7003", "the agent had forgotten it")
+	}, waitTimeout, 50*time.Millisecond)
 }
 
 func TestKubernetes_NodesFindEachOther(t *testing.T) {
@@ -215,7 +215,7 @@ func TestKubernetes_NodesFindEachOther(t *testing.T) {
 	findEachOther(t, func(node int) Config {
 		// A node that has been stopped may still take its labels off. The provider lets
 		// those that it finds on its pod stand, with the port of the node before.
-		assert.Eventually(t, func() bool { return len(cluster.labels(node)) == 0 }, patience, 10*time.Millisecond)
+		assert.Eventually(t, func() bool { return len(cluster.labels(node)) == 0 }, waitTimeout, 10*time.Millisecond)
 		return Config{Kind: Kubernetes, Name: "ml", API: &rest.Config{Host: cluster.address(node)}}
 	})
 }
@@ -225,7 +225,7 @@ func TestPatient_AServiceThatIsDownIsNotAskedInALoop(t *testing.T) {
 	agent.break500()
 	f, _ := start(t, Config{Kind: Consul, Address: []string{agent.address()}, Name: "ml"}, "127.0.0.1:7001")
 	assert.Never(t, func() bool { return agent.requests() > 20 }, 3*time.Second, 100*time.Millisecond)
-	assert.Eventually(t, func() bool { return agent.requests() > 0 }, patience, 50*time.Millisecond)
+	assert.Eventually(t, func() bool { return agent.requests() > 0 }, waitTimeout, 50*time.Millisecond)
 	began := time.Now()
 	f.Stop()
 	assert.Less(t, time.Since(began), stopTime+20*time.Second)
@@ -234,7 +234,7 @@ func TestPatient_AServiceThatIsDownIsNotAskedInALoop(t *testing.T) {
 func TestLook_SaysThatNobodyAnswers(t *testing.T) {
 	for _, kind := range []string{Etcd, Consul} {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		_, err := newFinder(t, Config{Kind: kind, Address: []string{freeAddress(t)}, Name: "ml"}).Look(ctx)
+		_, err := newFinder(t, Config{Kind: kind, Address: []string{freeAddress(t)}, Name: "ml"}).Lookup(ctx)
 		cancel()
 		assert.Equal(t, model.CodeUnavailable, model.CodeOf(err), "%s: %v", kind, err)
 		assert.ErrorContains(t, err, kind+" does not answer at 127.0.0.1:")

@@ -16,7 +16,7 @@ import (
 func (f *Finder) kubernetes() (cluster.ClusterProvider, string, error) {
 	klog.SetSlogLogger(f.quiet())
 	conf := rest.CopyConfig(f.cfg.API)
-	conf.Wrap(func(base http.RoundTripper) http.RoundTripper { return &patient{finder: f, base: base} })
+	conf.Wrap(func(base http.RoundTripper) http.RoundTripper { return &backoffTransport{finder: f, base: base} })
 	provider, err := k8s.NewWithConfig(conf)
 	if err != nil {
 		return nil, "", model.Errorf(model.CodeInvalidArgument, "discovery",

@@ -17,29 +17,29 @@ import (
 )
 
 // stream is node n-a that sends numbered words to n-b, one a millisecond.
-func stream(w *sim.World, count int) (heard *[]int) {
-	heard = new([]int)
+func stream(w *sim.World, count int) (received *[]int) {
+	received = new([]int)
 	w.AddNode("n-b", vfs.NewMemFS(1), 1, boots("sink", always(func(_ *runtime.Context, msg any) {
 		if m, ok := msg.(*messages.Stat); ok {
 			n, _ := strconv.Atoi(m.Path)
-			*heard = append(*heard, n)
+			*received = append(*received, n)
 		}
 	})))
 	a := w.Client("n-a")
 	for i := range count {
 		w.At(time.Duration(i)*100*time.Microsecond, func() { send(a, "n-b", "sink", strconv.Itoa(i)) })
 	}
-	return heard
+	return received
 }
 
 func TestNetwork_ALinkIsFirstInFirstOutAndLosesNothing(t *testing.T) {
 	for seed := range uint64(50) {
 		w := sim.NewWorld(seed, sim.Options{})
-		heard := stream(w, 300)
+		received := stream(w, 300)
 		w.At(5*time.Millisecond, func() { w.Node("n-b").Pause(7 * time.Millisecond) })
 		w.Run(time.Second)
-		if assert.Len(t, *heard, 300) {
-			assert.True(t, slices.IsSorted(*heard), "seed %d", seed)
+		if assert.Len(t, *received, 300) {
+			assert.True(t, slices.IsSorted(*received), "seed %d", seed)
 		}
 	}
 }
@@ -48,7 +48,7 @@ func TestNetwork_ChaosDropsDuplicatesAndReorders(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		chaos sim.Chaos
-		check func(heard []int) bool
+		check func(received []int) bool
 	}{
 		{"drop", sim.Chaos{Drop: 0.1}, func(h []int) bool { return len(h) < 300 && slices.IsSorted(h) }},
 		{"duplicate", sim.Chaos{Duplicate: 0.1}, func(h []int) bool { return len(h) > 300 && slices.IsSorted(h) }},
@@ -57,9 +57,9 @@ func TestNetwork_ChaosDropsDuplicatesAndReorders(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := sim.NewWorld(1, sim.Options{})
 			w.SetChaos(c.chaos)
-			heard := stream(w, 300)
+			received := stream(w, 300)
 			w.Run(time.Second)
-			assert.True(t, c.check(*heard), "heard %d", len(*heard))
+			assert.True(t, c.check(*received), "heard %d", len(*received))
 		})
 	}
 }

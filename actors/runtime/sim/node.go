@@ -207,8 +207,8 @@ func (n *Node) elapsed() time.Duration {
 	return n.clock + time.Duration(float64(n.world.now-n.clockSet)*n.rate)
 }
 
-// worldly converts a duration on the node's clock to world time.
-func (n *Node) worldly(d time.Duration) time.Duration {
+// toWorldTime converts a duration on the node's clock to world time.
+func (n *Node) toWorldTime(d time.Duration) time.Duration {
 	if n.rate == 1 {
 		return d
 	}

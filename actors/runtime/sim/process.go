@@ -15,19 +15,19 @@ import (
 // process is one incarnation of a node: its actor system and what it knows of
 // its peers. It implements runtime.Host.
 type process struct {
-	world       *World
-	node        *Node
-	incarnation uint64
-	dead        bool
-	fs          *vfs.MemFS
-	log         *slog.Logger
-	system      *actor.ActorSystem
-	root        *runtime.Root
-	options     []actor.PropsOption
-	counters    runtime.Counters
-	heard       map[model.NodeID]uint64 // highest incarnation
-	watches     map[string][]watch      // by address
-	peers       map[model.NodeID]runtime.Place
+	world        *World
+	node         *Node
+	incarnation  uint64
+	dead         bool
+	fs           *vfs.MemFS
+	log          *slog.Logger
+	system       *actor.ActorSystem
+	root         *runtime.Root
+	options      []actor.PropsOption
+	counters     runtime.Counters
+	incarnations map[model.NodeID]uint64 // highest incarnation
+	watches      map[string][]watch      // by address
+	peers        map[model.NodeID]runtime.Place
 }
 
 var _ runtime.Host = (*process)(nil)
@@ -35,10 +35,10 @@ var _ runtime.Host = (*process)(nil)
 func newProcess(n *Node) *process {
 	p := &process{
 		world: n.world, node: n, incarnation: n.incarnation, fs: n.fs,
-		log:     n.world.options.Log.With(slog.String("node", string(n.id))),
-		heard:   make(map[model.NodeID]uint64),
-		watches: make(map[string][]watch),
-		peers:   make(map[model.NodeID]runtime.Place),
+		log:          n.world.options.Log.With(slog.String("node", string(n.id))),
+		incarnations: make(map[model.NodeID]uint64),
+		watches:      make(map[string][]watch),
+		peers:        make(map[model.NodeID]runtime.Place),
 	}
 	p.system = newSystem(n.address, n.incarnation, p.resolve)
 	runtime.TakeOver(p.system, &p.counters, nil)
@@ -139,7 +139,7 @@ func (p *process) PropsOptions() []actor.PropsOption { return p.options }
 
 // StartTimer implements runtime.Host on the node's clock.
 func (p *process) StartTimer(d time.Duration, fire func()) (cancel func()) {
-	e := p.push(p.node.worldly(d), fire)
+	e := p.push(p.node.toWorldTime(d), fire)
 	return func() { p.world.cancel(e) }
 }
 
@@ -155,10 +155,10 @@ func (p *process) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
 
 // Admit implements runtime.Host.
 func (p *process) Admit(origin model.NodeID, incarnation uint64) bool {
-	if incarnation < p.heard[origin] {
+	if incarnation < p.incarnations[origin] {
 		return false
 	}
-	p.heard[origin] = incarnation
+	p.incarnations[origin] = incarnation
 	return true
 }
 

@@ -24,8 +24,8 @@ func (p *process) watchRemote(to string, watcher, watchee string) {
 		p.detectLoss(to)
 		return
 	}
-	ask := &actor.Watch{Watcher: actor.NewPID(p.Address(), watcher)}
-	p.transmit(to, &frame{target: watchee, system: ask, name: "actor.Watch"})
+	req := &actor.Watch{Watcher: actor.NewPID(p.Address(), watcher)}
+	p.transmit(to, &frame{target: watchee, system: req, name: "actor.Watch"})
 }
 
 // forget drops a watch that was answered.

@@ -23,8 +23,8 @@ import (
 const (
 	maxOpen  = 4096 // spans of a node
 	maxMarks = 256  // in one message
-	// patience ends a span whose request gets no reply.
-	patience = time.Minute
+	// replyTimeout ends a span whose request gets no reply.
+	replyTimeout = time.Minute
 )
 
 // Tracer implements runtime.Tracer for one node.
@@ -99,7 +99,7 @@ func (t *Tracer) Receiving(self, from *actor.PID, msg any) {
 		t.byRequest[s.request] = append(t.byRequest[s.request], s)
 		t.follow(s, s.passedAs)
 		t.open.Add(1)
-		s.overdue = time.AfterFunc(patience, func() {
+		s.overdue = time.AfterFunc(replyTimeout, func() {
 			t.end(s.request, func(other *span) (string, bool) { return "no_reply", other == s })
 		})
 	}

@@ -57,7 +57,7 @@ func TestTracer_SpansWithoutAReplyAreBoundedAndEndAsErrors(t *testing.T) {
 		for item := range uint32(maxOpen + 10) {
 			tracer.Receiving(master, gateway, commit(item))
 		}
-		<-time.After(patience + time.Second)
+		<-time.After(replyTimeout + time.Second)
 		require.Len(t, r.Ended(), maxOpen)
 		assert.Equal(t, "no_reply", r.Ended()[0].Status().Description)
 		assert.Zero(t, len(tracer.byRequest)+len(tracer.byWork)+int(tracer.open.Load()))

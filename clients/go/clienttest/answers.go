@@ -30,8 +30,8 @@ func (s *Server) Say(line string, answers ...Answer) {
 	s.answers[line] = answers
 }
 
-// said sends the canned response for a request, and reports whether there was one.
-func (s *Server) said(w http.ResponseWriter, r *http.Request, route string) bool {
+// sendCanned sends the canned response for a request, and reports whether there was one.
+func (s *Server) sendCanned(w http.ResponseWriter, r *http.Request, route string) bool {
 	s.Lock()
 	line := r.Method + " " + route
 	answers := s.answers[line]

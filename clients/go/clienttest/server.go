@@ -162,12 +162,12 @@ func fail(w http.ResponseWriter, status int, code, message string, details ...ma
 		_, _ = io.WriteString(w, "<html>nothing here</html>")
 		return
 	}
-	told := map[string]string{"limit_bytes": "5"}
+	reported := map[string]string{"limit_bytes": "5"}
 	if len(details) > 0 && details[0] != nil {
-		told = details[0]
+		reported = details[0]
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{"error": map[string]any{
-		"code": code, "message": message, "request_id": "r-1", "details": told,
+		"code": code, "message": message, "request_id": "r-1", "details": reported,
 	}})
 }
 
@@ -207,7 +207,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		tenant = "default"
 	}
 	switch route := strings.TrimPrefix(r.URL.Path, base); {
-	case s.said(w, r, route):
+	case s.sendCanned(w, r, route):
 	case route == "/files" && r.Method == http.MethodGet:
 		s.list(w, r, tenant)
 	case strings.HasPrefix(route, "/files/"):

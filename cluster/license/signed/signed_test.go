@@ -184,7 +184,7 @@ func TestJudge_TimeAndCluster(t *testing.T) {
 		{"another cluster", "c-2", ReasonOtherCluster, now},
 		{"a cluster that is not known yet", "", "", now},
 	} {
-		err := l.Judge(c.at, c.cluster)
+		err := l.CheckValid(c.at, c.cluster)
 		assert.Equal(t, c.reason, Reason(err), "%s: %v", c.name, err)
 	}
 }

@@ -83,8 +83,8 @@ func (k Keys) Verify(text string) (*Licence, error) {
 	return l, l.check()
 }
 
-// Judge refuses a verified licence that is not valid at a time, or not for a cluster.
-func (l *Licence) Judge(now time.Time, cluster string) error {
+// CheckValid refuses a verified licence that is not valid at a time, or not for a cluster.
+func (l *Licence) CheckValid(now time.Time, cluster string) error {
 	switch {
 	case l.Cluster != "" && cluster != "" && l.Cluster != cluster:
 		return refuse(ReasonOtherCluster,
@@ -117,11 +117,11 @@ func (k Keys) Set(text string, now time.Time, cluster string, old *messages.Lice
 		return nil, err
 	}
 	at := time.UnixMilli(license.SeenAfter(old, l.Issued.UnixMilli(), now.UnixMilli())).UTC()
-	if err := l.Judge(at, cluster); err != nil {
+	if err := l.CheckValid(at, cluster); err != nil {
 		return nil, err
 	}
 	// Check the start date against the local clock, because at may come from the licence itself.
-	if err := l.Judge(now, cluster); Reason(err) == ReasonNotYetValid {
+	if err := l.CheckValid(now, cluster); Reason(err) == ReasonNotYetValid {
 		return nil, err
 	}
 	return &messages.SetLicense{License: l.Facts(), AtUnixMs: now.UnixMilli()}, nil

@@ -61,8 +61,8 @@ func IgnoreMissing(err error) error {
 	return err
 }
 
-// ListIfThere lists a directory. A missing one is empty.
-func ListIfThere(fsys vfs.FS, dir string) ([]string, error) {
+// ListIfExists lists a directory. A missing one is empty.
+func ListIfExists(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -96,8 +96,8 @@ func (s CrashSuite) Run(t *testing.T) {
 	}
 }
 
-// ErrBoom is an error to inject.
-var ErrBoom = errors.New("boom")
+// ErrInjected is an error to inject.
+var ErrInjected = errors.New("boom")
 
 // EqualBytes compares long contents without printing them.
 func EqualBytes(t *testing.T, want, got []byte, what string) {

@@ -48,13 +48,13 @@ type Keeper struct {
 	again  bool            // another round is wanted after this one
 	fresh  map[uint64]bool // volumes that may have no file yet on their members
 	silent map[string]bool // workers that did not answer; rounds do not wait for them
-	// Actions in progress. A reply is lost if an actor restarts, so each action expires after actionPatience.
+	// Actions in progress. A reply is lost if an actor restarts, so each action expires after actionTimeout.
 	creating map[model.Tier]map[uint64]*creation
 	steps    map[uint64]*step
 	finished map[uint64]ended // steps that ended during the round under way, by volume
 	last     *round           // the newest one that has ended
 	// replicaGens has the replica generations of the members of open volumes, as of the newest round.
-	replicaGens map[memberKey]uint64
+	replicaGens map[replicaKey]uint64
 }
 
 // New makes the keeper of one master. It shares the view of the workers with its host.
@@ -94,8 +94,8 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 		return
 	}
 	k.round.rows = status.Volumes
-	k.replicaGens = make(map[memberKey]uint64)
-	k.askWorkers(ctx)
+	k.replicaGens = make(map[replicaKey]uint64)
+	k.requestReports(ctx)
 }
 
 // Newest returns the open volumes and the workers as of the newest round; ok is false before the first one has ended.

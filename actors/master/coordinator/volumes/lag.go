@@ -9,8 +9,8 @@ import (
 	"tiercel/messages"
 )
 
-// tellLag sends to actors/master/repair and actors/master/membership how far followers are behind, by tier and node.
-func (k *Keeper) tellLag(ctx *runtime.Context, r *round) {
+// reportLag sends to actors/master/repair and actors/master/membership how far followers are behind, by tier and node.
+func (k *Keeper) reportLag(ctx *runtime.Context, r *round) {
 	m := &messages.DescribeReplicationReply{Header: &messages.Header{}}
 	for _, t := range model.Tiers {
 		m.Tiers = append(m.Tiers, &messages.TierReplication{Tier: uint32(t), Followers: lagOf(r, uint32(t))})

@@ -31,7 +31,7 @@ func (k *Keeper) sealOpen(ctx *runtime.Context, r *round, row *messages.VolumeRo
 	}
 	a := &rules.Action{Kind: rules.Seal, Volume: row.Id, Generation: row.Generation, Cause: cause}
 	for _, m := range row.Members {
-		a.Members = append(a.Members, m.Node)
+		a.Replicas = append(a.Replicas, m.Node)
 		if r.reports[m.Node][row.Id] != nil {
 			a.Reachable = append(a.Reachable, m.Node)
 		}

@@ -23,7 +23,7 @@ type round struct {
 	expected map[string]bool                              // workers whose answer is waited for
 	reports  map[string]map[uint64]*messages.VolumeReport // by worker and volume
 	// workers that were not asked: they have no open volume, and have reported their disk lately
-	heard map[string]bool
+	skipped map[string]bool
 }
 
 // ended is a step that has ended.
@@ -33,15 +33,15 @@ type ended struct {
 }
 
 const (
-	// actionPatience bounds the wait for one step; repeating a step is harmless.
-	actionPatience = 10 * time.Second
-	// reportPatience bounds the wait for workers that do not answer.
-	reportPatience = 300 * time.Millisecond
+	// actionTimeout bounds the wait for one step; repeating a step is harmless.
+	actionTimeout = 10 * time.Second
+	// reportTimeout bounds the wait for workers that do not answer.
+	reportTimeout = 300 * time.Millisecond
 	// reportLinger bounds the wait for the others once most have answered.
 	reportLinger = 100 * time.Millisecond
-	// heardTicks is the number of ticks for which a capacity report proves that its worker is alive. One report is due
-	// each tick.
-	heardTicks = 2
+	// reportValidTicks is the number of ticks for which a capacity report proves that its worker is alive. One report
+	// is due each tick.
+	reportValidTicks = 2
 )
 
 type roundDue struct{ number uint64 }
@@ -78,53 +78,53 @@ func (k *Keeper) Reconcile(ctx *runtime.Context) {
 }
 
 func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
-	return !since.IsZero() && ctx.Now().Sub(since) < actionPatience
+	return !since.IsZero() && ctx.Now().Sub(since) < actionTimeout
 }
 
-// askWorkers requests reports from the workers that hold an open volume or have not reported their disk lately. A new
-// master therefore asks all workers.
-func (k *Keeper) askWorkers(ctx *runtime.Context) {
-	k.round.expected, k.round.reports, k.round.heard =
+// requestReports requests reports from the workers that hold an open volume or have not reported their disk lately. A
+// new master therefore asks all workers.
+func (k *Keeper) requestReports(ctx *runtime.Context) {
+	k.round.expected, k.round.reports, k.round.skipped =
 		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
-	ask := &messages.ReportVolumes{Header: k.header()}
-	ask.Header.Request = k.round.number
+	req := &messages.ReportVolumes{Header: k.header()}
+	req.Header.Request = k.round.number
 	for _, row := range k.round.rows {
 		if row.State == messages.VolumeState_OPEN {
-			ask.Volumes = append(ask.Volumes, row.Id)
+			req.Volumes = append(req.Volumes, row.Id)
 			for _, m := range row.Members {
-				k.replicaGens[memberKey{row.Id, m.Node}] = m.ReplicaGen
+				k.replicaGens[replicaKey{row.Id, m.Node}] = m.ReplicaGen
 			}
 		}
 	}
-	if len(ask.Volumes) == 0 {
-		ask.Volumes = []uint64{0} // no volume has this id: only the capacity is wanted
+	if len(req.Volumes) == 0 {
+		req.Volumes = []uint64{0} // no volume has this id: only the capacity is wanted
 	}
 	holders, asked := rules.Holders(k.round.rows), 0
 	for i, node := range k.Nodes {
 		if k.Rows[i].State == messages.WorkerState_LEFT {
 			continue
 		}
-		if !holders[node] && k.heardLately(ctx, node) {
-			k.round.heard[node] = true
+		if !holders[node] && k.reportedRecently(ctx, node) {
+			k.round.skipped[node] = true
 			continue
 		}
 		if !k.silent[node] {
 			k.round.expected[node] = true
 		}
 		asked++
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), ask)
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), req)
 	}
 	if asked == 0 {
 		k.finishRound(ctx)
 		return
 	}
-	ctx.After(reportPatience, roundDue{k.round.number})
+	ctx.After(reportTimeout, roundDue{k.round.number})
 }
 
-// heardLately reports whether a worker has reported its disk within the last heardTicks ticks.
-func (k *Keeper) heardLately(ctx *runtime.Context, node string) bool {
+// reportedRecently reports whether a worker has reported its disk within the last reportValidTicks ticks.
+func (k *Keeper) reportedRecently(ctx *runtime.Context, node string) bool {
 	s := k.Space[node]
-	return s != nil && ctx.Now().Sub(s.At) < heardTicks*k.cfg.ReconcileTick
+	return s != nil && ctx.Now().Sub(s.At) < reportValidTicks*k.cfg.ReconcileTick
 }
 
 func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) {
@@ -172,8 +172,8 @@ func (k *Keeper) finishRound(ctx *runtime.Context) {
 	k.round = nil
 	usable, actions, short := rules.Plan(rules.Input{
 		Rows: r.rows, Workers: k.workers(r), Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
-		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(), Coming: k.coming(ctx, r),
-		Single:  license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
+		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
+		Pending: k.pendingVolumes(ctx, r), Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
 		Weights: placement.WeightsOf(k.Cluster.GetSettings()),
 	})
 	k.last = r
@@ -183,7 +183,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context) {
 		k.act(ctx, &actions[i])
 	}
 	k.reclaim(ctx, r)
-	k.tellLag(ctx, r)
+	k.reportLag(ctx, r)
 	k.host.RoundEnded(ctx)
 	if k.again {
 		k.again = false
@@ -196,7 +196,7 @@ func (k *Keeper) workers(r *round) []rules.Worker {
 	out := make([]rules.Worker, 0, len(k.Nodes))
 	for i, node := range k.Nodes {
 		w := rules.Worker{Worker: k.Candidate(i), Reports: r.reports[node]}
-		w.Reached = r.reports[node] != nil || r.heard[node]
+		w.Reached = r.reports[node] != nil || r.skipped[node]
 		out = append(out, w)
 	}
 	return out
@@ -220,15 +220,15 @@ func (k *Keeper) opening(ctx *runtime.Context, r *round) map[uint64]bool {
 
 // creation is a volume that is being created, or was created after the round under way had read the catalog.
 type creation struct {
-	since   time.Time
-	members []string
-	volume  uint64 // its id; 0: it is not created yet
-	round   uint64 // number of the round in which it was created
+	since    time.Time
+	replicas []string
+	volume   uint64 // its id; 0: it is not created yet
+	round    uint64 // number of the round in which it was created
 }
 
-// coming returns the members of each volume that is being created, or was created after this round had read the
+// pendingVolumes returns the members of each volume that is being created, or was created after this round had read the
 // catalog.
-func (k *Keeper) coming(ctx *runtime.Context, r *round) map[model.Tier][][]string {
+func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round) map[model.Tier][][]string {
 	out := make(map[model.Tier][][]string)
 	for _, tier := range model.Tiers {
 		creating := k.creating[tier]
@@ -239,14 +239,14 @@ func (k *Keeper) coming(ctx *runtime.Context, r *round) map[model.Tier][][]strin
 				delete(creating, number)
 				continue
 			}
-			out[tier] = append(out[tier], v.members)
+			out[tier] = append(out[tier], v.replicas)
 		}
 	}
 	return out
 }
 
-// memberKey identifies a copy.
-type memberKey struct {
+// replicaKey identifies a copy.
+type replicaKey struct {
 	volume uint64
 	node   string
 }

@@ -40,12 +40,12 @@ func TestKeeper_CountsAVolumeThatIsBeingCreatedUntilARoundCanSeeIt(t *testing.T)
 					return
 				}
 				v := c.v
-				if v.members = []string{"w-1"}; v.since.IsZero() {
+				if v.replicas = []string{"w-1"}; v.since.IsZero() {
 					v.since = ctx.Now()
 				}
 				k := New(Config{}, workers.NewView(), nil)
 				k.creating[model.TierImportant] = map[uint64]*creation{1: &v}
-				coming := k.coming(ctx, &round{number: number, rows: c.rows})
+				coming := k.pendingVolumes(ctx, &round{number: number, rows: c.rows})
 				assert.Equal(t, c.want, len(coming[model.TierImportant]) == 1)
 				ran = true
 			})

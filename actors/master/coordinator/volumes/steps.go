@@ -22,12 +22,12 @@ type step struct {
 	logging bool // sealing: the command was proposed
 }
 
-// Opening a volume is given up after openPatience. Sealing goes on after fencePatience if at least one member has
+// Opening a volume is given up after openTimeout. Sealing goes on after fenceTimeout if at least one member has
 // answered, and is given up after fenceGiveUp.
 const (
-	openPatience  = 2 * time.Second
-	fencePatience = 500 * time.Millisecond
-	fenceGiveUp   = 10 * time.Second
+	openTimeout  = 2 * time.Second
+	fenceTimeout = 500 * time.Millisecond
+	fenceGiveUp  = 10 * time.Second
 )
 
 type stepDue struct{ volume uint64 }
@@ -66,9 +66,9 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 		k.creating[tier] = make(map[uint64]*creation)
 	}
 	number := ctx.Rand()
-	v := &creation{since: ctx.Now(), members: a.Members}
+	v := &creation{since: ctx.Now(), replicas: a.Replicas}
 	k.creating[tier][number] = v
-	cmd := &messages.CreateVolume{Tier: uint32(tier), Members: a.Members, Decision: a.Cause}
+	cmd := &messages.CreateVolume{Tier: uint32(tier), Members: a.Replicas, Decision: a.Cause}
 	k.host.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateVolume{CreateVolume: cmd}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			if !propose.TookEffect(ctx, "create volume", o) {
@@ -83,7 +83,7 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 
 // open orders the followers to open the volume, then the primary, which needs them as soon as it takes writes.
 func (k *Keeper) open(ctx *runtime.Context, s *step) {
-	s.waiting = slices.Clone(s.action.Members[1:])
+	s.waiting = slices.Clone(s.action.Replicas[1:])
 	if len(s.waiting) == 0 {
 		k.openPrimary(ctx, s)
 	} else {
@@ -91,19 +91,19 @@ func (k *Keeper) open(ctx *runtime.Context, s *step) {
 			k.openOn(ctx, s, node)
 		}
 	}
-	ctx.After(openPatience, stepDue{s.action.Volume})
+	ctx.After(openTimeout, stepDue{s.action.Volume})
 }
 
 func (k *Keeper) openPrimary(ctx *runtime.Context, s *step) {
-	s.primary, s.waiting = true, s.action.Members[:1]
-	k.openOn(ctx, s, s.action.Members[0])
+	s.primary, s.waiting = true, s.action.Replicas[:1]
+	k.openOn(ctx, s, s.action.Replicas[0])
 }
 
 func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
 	a := &s.action
 	m := &messages.OpenVolume{
 		Header: k.header(), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation, Start: a.Start,
-		Members: a.Members,
+		Members: a.Replicas,
 	}
 	m.ReplicaGen = k.replicaGen(a.Volume, node)
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), m)
@@ -111,7 +111,7 @@ func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
 
 // replicaGen returns the replica generation of a member, as of the newest round.
 func (k *Keeper) replicaGen(volume uint64, node string) uint64 {
-	return k.replicaGens[memberKey{volume, node}]
+	return k.replicaGens[replicaKey{volume, node}]
 }
 
 func (k *Keeper) reopen(ctx *runtime.Context, a *rules.Action) {
@@ -121,7 +121,7 @@ func (k *Keeper) reopen(ctx *runtime.Context, a *rules.Action) {
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			// If a member has no file, the next round may create one at this generation.
 			k.fresh[volume] = !o.Dropped && o.Result.GetCode() == ""
-			k.settled(ctx, volume, o)
+			k.finishLoggedStep(ctx, volume, o)
 		})
 }
 
@@ -167,7 +167,7 @@ func (k *Keeper) seal(ctx *runtime.Context, s *step) {
 			Header: k.header(), Volume: a.Volume, Generation: a.Generation,
 		})
 	}
-	ctx.After(fencePatience, stepDue{a.Volume})
+	ctx.After(fenceTimeout, stepDue{a.Volume})
 }
 
 func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
@@ -194,12 +194,12 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 	}
 	age := ctx.Now().Sub(s.since)
 	switch {
-	case s.action.Kind == rules.Open && age >= openPatience:
+	case s.action.Kind == rules.Open && age >= openTimeout:
 		for _, node := range s.waiting {
 			k.suspect(ctx, node, "", "it did not open a volume in time")
 		}
 		k.opened(ctx, m.volume)
-	case s.action.Kind == rules.Seal && (len(s.fenced) > 0 && age >= fencePatience || age >= fenceGiveUp):
+	case s.action.Kind == rules.Seal && (len(s.fenced) > 0 && age >= fenceTimeout || age >= fenceGiveUp):
 		if len(s.fenced) == 0 {
 			delete(k.steps, m.volume) // the next round tries again with the members that answer then
 			k.Reconcile(ctx)
@@ -207,7 +207,7 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 		}
 		k.logSeal(ctx, s)
 	default:
-		ctx.After(fencePatience, stepDue{m.volume})
+		ctx.After(fenceTimeout, stepDue{m.volume})
 	}
 }
 
@@ -230,7 +230,7 @@ func (k *Keeper) logSeal(ctx *runtime.Context, s *step) {
 	slices.Sort(seal.Intact)
 	k.host.Propose(ctx, &messages.Command{Kind: &messages.Command_SealVolume{SealVolume: seal}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			k.settled(ctx, seal.Volume, o)
+			k.finishLoggedStep(ctx, seal.Volume, o)
 		})
 }
 
@@ -254,9 +254,9 @@ func (k *Keeper) end(volume uint64) {
 	}
 }
 
-// settled ends a step that was logged. If the command took effect, another round follows at once. If it was refused,
-// repeating it at once would change nothing.
-func (k *Keeper) settled(ctx *runtime.Context, volume uint64, o *messages.CommitOutcome) {
+// finishLoggedStep ends a step that was logged. If the command took effect, another round follows at once. If it was
+// refused, repeating it at once would change nothing.
+func (k *Keeper) finishLoggedStep(ctx *runtime.Context, volume uint64, o *messages.CommitOutcome) {
 	k.end(volume)
 	if propose.TookEffect(ctx, "change volume", o) {
 		k.Reconcile(ctx)

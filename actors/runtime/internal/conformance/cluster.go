@@ -94,8 +94,8 @@ func (n *notes) count(s string) (found int) {
 	return found
 }
 
-// say returns a test message that carries word.
-func say(word string) *messages.Stat { return &messages.Stat{Path: word} }
+// textMessage returns a test message that carries word.
+func textMessage(text string) *messages.Stat { return &messages.Stat{Path: text} }
 
 func spawn(t *testing.T, on runtime.Host, name string, p runtime.Producer) *actor.PID {
 	t.Helper()
@@ -116,27 +116,27 @@ func connected(t *testing.T, c Cluster) {
 			ctx.ReplyBulk(&messages.Put{Header: m.Header})
 		}
 	}))
-	var heard notes
-	both := func() bool { return heard.has("reply") && heard.has("bulk reply") }
+	var received notes
+	both := func() bool { return received.has("reply") && received.has("bulk reply") }
 	spawn(t, c.A(), "visitor", always(func(ctx *runtime.Context, msg any) {
 		switch msg.(type) {
 		case *actor.Started, string:
 			if !both() {
 				door := ctx.Runtime().Peer(c.B().Node(), "door")
-				ctx.Request(door, say("knock"))
+				ctx.Request(door, textMessage("knock"))
 				ctx.RequestBulk(door, &messages.Put{Header: &messages.Header{}})
 				ctx.After(50*time.Millisecond, "again")
 			}
 		case *messages.StatReply:
-			heard.add("reply")
+			received.add("reply")
 		case *messages.Put:
-			heard.add("bulk reply")
+			received.add("bulk reply")
 		}
 	}))
 	c.Until(both)
 }
 
-// tell sends a word to a local actor from outside.
-func tell(on runtime.Host, path, word string) {
-	on.System().Root.Send(on.Local(path), say(word))
+// sendText sends a word to a local actor from outside.
+func sendText(on runtime.Host, path, text string) {
+	on.System().Root.Send(on.Local(path), textMessage(text))
 }

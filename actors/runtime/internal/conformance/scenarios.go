@@ -35,8 +35,8 @@ func requestsAndReplies(t *testing.T, c Cluster) {
 		}
 	}))
 	c.Until(func() bool { return len(got.all()) >= questions })
-	for i, word := range got.all() {
-		assert.Equal(t, strconv.Itoa(i), word)
+	for i, text := range got.all() {
+		assert.Equal(t, strconv.Itoa(i), text)
 	}
 }
 
@@ -46,13 +46,13 @@ func sendWithoutSender(t *testing.T, c Cluster) {
 	spawn(t, c.B(), "sink", always(func(ctx *runtime.Context, msg any) {
 		if m, ok := msg.(*messages.Stat); ok {
 			assert.Nil(t, ctx.Sender())
-			ctx.Reply(say("nobody hears this"))
+			ctx.Reply(textMessage("nobody hears this"))
 			got.add(m.Path)
 		}
 	}))
 	spawn(t, c.A(), "source", always(func(ctx *runtime.Context, msg any) {
 		if _, ok := msg.(*actor.Started); ok {
-			ctx.Send(ctx.Runtime().Peer(c.B().Node(), "sink"), say("hello"))
+			ctx.Send(ctx.Runtime().Peer(c.B().Node(), "sink"), textMessage("hello"))
 		}
 	}))
 	c.Until(func() bool { return got.has("hello") })
@@ -60,7 +60,7 @@ func sendWithoutSender(t *testing.T, c Cluster) {
 }
 
 func timers(t *testing.T, c Cluster) {
-	type due struct{ word string }
+	type due struct{ text string }
 	var got notes
 	spawn(t, c.A(), "clock", always(func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
@@ -72,8 +72,8 @@ func timers(t *testing.T, c Cluster) {
 			stopped.Stop()
 			assert.Equal(t, began.Year(), ctx.Now().Year())
 		case due:
-			got.add(m.word)
-			if m.word == "early" { // started only now: after a pause, two due timers fire in any order
+			got.add(m.text)
+			if m.text == "early" { // started only now: after a pause, two due timers fire in any order
 				ctx.After(30*time.Millisecond, due{"late"})
 			}
 		}
@@ -116,8 +116,8 @@ func restartKeepsMailbox(t *testing.T, c Cluster) {
 			}
 		})
 	})
-	for _, word := range []string{"a", "boom", "b", "c"} {
-		tell(c.A(), pid.Id, word)
+	for _, text := range []string{"a", "boom", "b", "c"} {
+		sendText(c.A(), pid.Id, text)
 	}
 	c.Until(func() bool { return got.has("c 2 fragile") })
 	assert.Equal(t, []string{"a 1 fragile", "restarting 1", "b 2 fragile", "c 2 fragile"}, got.all())
@@ -126,7 +126,7 @@ func restartKeepsMailbox(t *testing.T, c Cluster) {
 }
 
 func staleIsDropped(t *testing.T, c Cluster) {
-	type due struct{ word string }
+	type due struct{ text string }
 	var got notes
 	incarnations := 0
 	spawn(t, c.A(), "fragile", func() runtime.Actor {
@@ -143,7 +143,7 @@ func staleIsDropped(t *testing.T, c Cluster) {
 				ctx.Offload(func() any { return due{"result for the first"} })
 				panic("planted")
 			case due:
-				got.add(m.word)
+				got.add(m.text)
 			}
 		})
 	})
@@ -191,7 +191,7 @@ func unknownEnvelope(t *testing.T, c Cluster) {
 	} {
 		c.A().System().Root.Send(pid, e)
 	}
-	tell(c.A(), "sink", "still here")
+	sendText(c.A(), "sink", "still here")
 	c.Until(func() bool { return got.has("still here") })
 	assert.Equal(t, []string{"still here"}, got.all())
 	assert.EqualValues(t, 4, c.A().Counters().UnknownEnvelopes.Load())
@@ -209,9 +209,9 @@ func oversize(t *testing.T, c Cluster) {
 	spawn(t, c.A(), "source", always(func(ctx *runtime.Context, msg any) {
 		if _, ok := msg.(*actor.Started); ok {
 			to := ctx.Runtime().Peer(c.B().Node(), "sink")
-			ctx.Send(to, say(strings.Repeat("x", runtime.MaxMessageBytes)))
-			ctx.Send(to, say(strings.Repeat("x", runtime.MaxMessageBytes-16)))
-			ctx.Send(to, say("."))
+			ctx.Send(to, textMessage(strings.Repeat("x", runtime.MaxMessageBytes)))
+			ctx.Send(to, textMessage(strings.Repeat("x", runtime.MaxMessageBytes-16)))
+			ctx.Send(to, textMessage("."))
 		}
 	}))
 	c.Until(func() bool { return got.has("1") })
@@ -267,9 +267,9 @@ func olderIncarnation(t *testing.T, c Cluster) {
 	}))
 	for _, m := range []struct {
 		incarnation uint64
-		word        string
+		text        string
 	}{{7, "seven"}, {8, "eight"}, {7, "late"}, {8, "eight again"}} {
-		e, err := runtime.Seal(c.B(), say(m.word))
+		e, err := runtime.Seal(c.B(), textMessage(m.text))
 		assert.NoError(t, err)
 		e.Origin, e.Incarnation = "n-other", m.incarnation
 		c.A().System().Root.Send(pid, e)
@@ -293,9 +293,9 @@ func oldAddress(t *testing.T, c Cluster) {
 	gone := c.A().Peer("n-gone", "sink")
 	assert.Equal(t, c.B().Address(), gone.Address)
 	root := c.A().System().Root
-	root.Send(gone, say("for the other"))
-	root.Send(c.A().PeerAt(c.B().Address(), "sink"), say("for whoever is there"))
-	root.Send(c.A().Peer(c.B().Node(), "sink"), say("for B"))
+	root.Send(gone, textMessage("for the other"))
+	root.Send(c.A().PeerAt(c.B().Address(), "sink"), textMessage("for whoever is there"))
+	root.Send(c.A().Peer(c.B().Node(), "sink"), textMessage("for B"))
 	c.Until(func() bool { return got.has("for B") && c.B().Counters().Misdirected.Load() == 1 })
 	assert.Equal(t, []string{"for whoever is there", "for B"}, got.all())
 	c.A().SetPeer("n-gone", runtime.Place{Address: "newer-news", Incarnation: 6})

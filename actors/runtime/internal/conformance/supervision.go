@@ -49,15 +49,15 @@ func children(t *testing.T, c Cluster) {
 			}
 		}
 	}))
-	tell(c.A(), "parent", "boom")
+	sendText(c.A(), "parent", "boom")
 	c.Until(func() bool { return got.count("child started") == 2 })
 	assert.Equal(t, []string{
 		"parent started", "child started", "child stopped", "terminated parent/volume/1", "parent started",
 		"child started",
 	}, got.all())
-	tell(c.A(), "parent", "stop")
+	sendText(c.A(), "parent", "stop")
 	c.Until(func() bool { return got.count("terminated parent/volume/1") == 2 })
-	tell(c.A(), "parent", "again")
+	sendText(c.A(), "parent", "again")
 	assert.Equal(t, 2, got.count("child stopped"), "a watched child's end is told once")
 }
 
@@ -97,9 +97,9 @@ func stopDuringBackoff(t *testing.T, c Cluster) {
 		}
 	}))
 	c.Until(func() bool { return got.has("child started") })
-	tell(c.A(), "parent/child", "boom")
+	sendText(c.A(), "parent/child", "boom")
 	c.Until(func() bool { return c.A().Counters().Panics.Load() == 1 })
-	tell(c.A(), "parent", "stop the child")
+	sendText(c.A(), "parent", "stop the child")
 	c.Until(func() bool { return got.has("long after") })
 	assert.LessOrEqual(t, got.count("child started"), 2) // the back-off may have ended before the stop
 	assert.Equal(t, 1, got.count("child stopped"))
@@ -129,9 +129,9 @@ func panicWhileEnding(t *testing.T, c Cluster) {
 		}
 	}))
 	c.Until(func() bool { return got.has("child made 1") })
-	tell(c.A(), "parent/child", "boom")
+	sendText(c.A(), "parent/child", "boom")
 	c.Until(func() bool { return got.has("child made 2") })
-	tell(c.A(), "parent", "stop the child")
+	sendText(c.A(), "parent", "stop the child")
 	c.Until(func() bool { return got.has("terminated parent/child") })
 	assert.Equal(t, 2, starts)
 }
@@ -182,7 +182,7 @@ func watching(t *testing.T, c Cluster, path string) *notes {
 		case *actor.Started:
 			to := ctx.Runtime().Peer(c.B().Node(), path)
 			ctx.Watch(to)
-			ctx.Request(to, say("watching"))
+			ctx.Request(to, textMessage("watching"))
 		case *messages.StatReply:
 			got.add("reply")
 		case *actor.Terminated:
@@ -211,7 +211,7 @@ func watchStop(t *testing.T, c Cluster) {
 	spawn(t, c.B(), "watched", replying())
 	got := watching(t, c, "watched")
 	c.Until(func() bool { return got.has("reply") })
-	tell(c.B(), "watched", "stop")
+	sendText(c.B(), "watched", "stop")
 	c.Until(func() bool { return got.has("Stopped") })
 	assert.Equal(t, []string{"reply", "Stopped"}, got.all())
 }

@@ -155,9 +155,9 @@ func TestLog_ALineIsBoundedWhateverWentWrong(t *testing.T) {
 	a := action(1)
 	a.Detail = strings.Repeat("ä", 1<<20)
 	l.Write(a)
-	told := lines(t, filepath.Join(dir, "audit", "audit.log"))
-	require.Len(t, told, 1)
-	assert.Equal(t, strings.Repeat("ä", maxDetailBytes/2)+"…", told[0].Detail)
+	reported := lines(t, filepath.Join(dir, "audit", "audit.log"))
+	require.Len(t, reported, 1)
+	assert.Equal(t, strings.Repeat("ä", maxDetailBytes/2)+"…", reported[0].Detail)
 }
 
 // What logrotate does, and what somebody does who wants no trace.

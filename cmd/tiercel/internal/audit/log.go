@@ -34,14 +34,14 @@ const sumEvery = 5 * time.Second
 
 // Log is the audit log of one node. It is safe for concurrent use.
 type Log struct {
-	series              // of actions
-	refused  series     // of other refusals
-	node     string     // node id
-	counting sync.Mutex // guards the fields below; never held during I/O
-	strange  refusals   // of unknown callers
-	known    refusals   // of known tokens
-	pending  []httpapi.Action
-	wake     chan struct{} // something is pending
+	series                    // of actions
+	refused        series     // of other refusals
+	node           string     // node id
+	counting       sync.Mutex // guards the fields below; never held during I/O
+	unknownCallers refusals   // of unknown callers
+	known          refusals   // of known tokens
+	pending        []httpapi.Action
+	wake           chan struct{} // something is pending
 }
 
 // Open opens the log below a node's data directory. A failure is reported like a failed write, and the next line tries
@@ -79,7 +79,7 @@ func (l *Log) Write(a httpapi.Action) {
 // callers cannot pile up requests while the disk hangs.
 func (l *Log) Refuse(a httpapi.Action) {
 	a.Node = l.node
-	rows := &l.strange
+	rows := &l.unknownCallers
 	if a.Name != "" {
 		rows = &l.known
 	}
@@ -95,12 +95,12 @@ func (l *Log) Refuse(a httpapi.Action) {
 	}
 }
 
-func (l *Log) count(rows *refusals, a *httpapi.Action) (tell bool) {
+func (l *Log) count(rows *refusals, a *httpapi.Action) (report bool) {
 	l.counting.Lock()
 	defer l.counting.Unlock()
-	tell = rows.note(a)
+	report = rows.note(a)
 	a.Node = l.node
-	return tell
+	return report
 }
 
 // Run writes the refusals from Refuse until ctx ends.
@@ -114,18 +114,18 @@ func (l *Log) Run(ctx context.Context, now func() time.Time) {
 		case <-l.wake:
 		case <-tick.C:
 		}
-		l.Tell(now())
+		l.Flush(now())
 	}
 }
 
-// Tell writes the refusals that are pending, and the sums of windows that have ended.
-func (l *Log) Tell(now time.Time) {
-	l.tell(func(r *refusals) []httpapi.Action { return r.over(now) })
+// Flush writes the refusals that are pending, and the sums of windows that have ended.
+func (l *Log) Flush(now time.Time) {
+	l.flush(func(r *refusals) []httpapi.Action { return r.over(now) })
 }
 
-func (l *Log) tell(sums func(*refusals) []httpapi.Action) {
+func (l *Log) flush(sums func(*refusals) []httpapi.Action) {
 	l.counting.Lock()
-	lines := append(l.pending, sums(&l.strange)...)
+	lines := append(l.pending, sums(&l.unknownCallers)...)
 	lines = append(lines, sums(&l.known)...)
 	l.pending = nil
 	l.counting.Unlock()
@@ -139,6 +139,6 @@ func (l *Log) Warnings() []string { return append(l.warnings(), l.refused.warnin
 
 // Close writes the remaining counts, and closes the files.
 func (l *Log) Close() error {
-	l.tell((*refusals).rest)
+	l.flush((*refusals).rest)
 	return errors.Join(l.close(), l.refused.close())
 }

@@ -27,15 +27,15 @@ func (f *Filter) wants(a *httpapi.Action) bool {
 		newest = a.Until
 	}
 	return !newest.Before(f.Since) && (f.Outcome == "" || f.Outcome == a.Outcome) &&
-		strings.Contains(strings.ToLower(Asked(a)), strings.ToLower(f.Action))
+		strings.Contains(strings.ToLower(Summary(a)), strings.ToLower(f.Action))
 }
 
 // basePath begins every route of the API, and is of no interest.
 const basePath = "/api/v1/storage"
 
-// Asked describes the action in one line: "POST /cluster/scrub". For a refusal it gives the route; for a node's own
+// Summary describes the action in one line: "POST /cluster/scrub". For a refusal it gives the route; for a node's own
 // action, its name and subject.
-func Asked(a *httpapi.Action) string {
+func Summary(a *httpapi.Action) string {
 	what := strings.TrimPrefix(a.Route, basePath)
 	switch {
 	case a.Method == "" && a.Subject != "":

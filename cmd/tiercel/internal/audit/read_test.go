@@ -43,7 +43,7 @@ func TestReader_ShowsAllFilesOfALogInTheOrderOfTime(t *testing.T) {
 		done.At, refused.At = at(float64(10*n)), at(float64(10*n+5))
 		l.Write(done)
 		l.Refuse(refused)
-		l.Tell(refused.At)
+		l.Flush(refused.At)
 		want = append(want, done, refused)
 	}
 	require.FileExists(t, filepath.Join(dir, "audit", "audit.log.2"))
@@ -93,7 +93,7 @@ func TestReader_ChoosesByTimeOutcomeAndWhatWasAsked(t *testing.T) {
 	l.Refuse(stranger(5, "10.0.0.1:1"))
 	l.Refuse(stranger(6, "10.0.0.1:1"))
 	l.Refuse(stranger(30, "10.0.0.1:1"))
-	l.Tell(at(70))
+	l.Flush(at(70))
 	first, sum := stranger(5, "10.0.0.1:1"), summed(stranger(5, "10.0.0.1:1"), 6, 30, 2)
 	for _, c := range []struct {
 		name string

@@ -41,7 +41,7 @@ type row struct {
 
 // note counts a refusal, and reports whether it has a line of its own. When the table is full, new kinds are grouped by
 // outcome alone.
-func (r *refusals) note(a *httpapi.Action) (tell bool) {
+func (r *refusals) note(a *httpapi.Action) (report bool) {
 	if r.rows == nil {
 		r.rows = map[kind]*row{}
 	}

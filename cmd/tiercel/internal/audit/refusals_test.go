@@ -56,26 +56,26 @@ func TestRefusals_TheFirstHasALineTheOthersOfItsMinuteANumber(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir, io.Discard)
 	l.Refuse(stranger(0, "10.0.0.1:5000"))
-	l.Tell(at(0))
+	l.Flush(at(0))
 	first := stranger(0, "10.0.0.1:5000")
 	assert.Equal(t, []httpapi.Action{first}, refusedLines(t, dir), "at once")
 	for i := range 1000 {
 		l.Refuse(stranger(1+float64(i)/100, fmt.Sprintf("10.0.0.1:%d", 5000+i)))
 	}
-	l.Tell(at(59))
+	l.Flush(at(59))
 	assert.Len(t, refusedLines(t, dir), 1, "a flood is not one line a request")
-	l.Tell(at(60))
+	l.Flush(at(60))
 	want := []httpapi.Action{first, summed(first, 1, 10.99, 1000)}
 	assert.Equal(t, want, refusedLines(t, dir))
 	l.Refuse(stranger(100, "10.0.0.1:7"))
 	l.Refuse(stranger(130, "10.0.0.1:8"))
-	l.Tell(at(130))
+	l.Flush(at(130))
 	want = append(want, summed(first, 100, 130, 2))
 	assert.Equal(t, want, refusedLines(t, dir), "what goes on has a line a minute")
-	l.Tell(at(300))
+	l.Flush(at(300))
 	assert.Equal(t, want, refusedLines(t, dir), "none came, no line")
 	l.Refuse(stranger(301, "10.0.0.1:9"))
-	l.Tell(at(301))
+	l.Flush(at(301))
 	assert.Equal(t, append(want, stranger(301, "10.0.0.1:9")), refusedLines(t, dir),
 		"and the next one is told at once again")
 }
@@ -124,22 +124,22 @@ func TestRefusals_AreBoundedWhoeverSendsThem(t *testing.T) {
 	for i := range callers {
 		l.Refuse(stranger(1, fmt.Sprintf("10.%d.%d.1:5", i/250, i%250)))
 	}
-	assert.LessOrEqual(t, len(l.strange.rows), MaxRows+1)
+	assert.LessOrEqual(t, len(l.unknownCallers.rows), MaxRows+1)
 	assert.LessOrEqual(t, len(l.pending), MaxRows+1)
 	l.Refuse(denied(1, "ci", "PUT", "/files/{path}"))
-	l.Tell(at(1))
-	told := refusedLines(t, dir)
-	require.Len(t, told, MaxRows+2)
-	assert.Equal(t, "any", told[MaxRows].Route, "the others together")
-	assert.Empty(t, told[MaxRows].Remote)
-	assert.Equal(t, "unauthenticated", told[MaxRows].Outcome)
-	assert.Equal(t, "ci", told[MaxRows+1].Name)
-	l.Tell(at(61))
-	told = refusedLines(t, dir)
-	require.Len(t, told, MaxRows+3)
-	assert.Equal(t, int64(callers-MaxRows-1), told[MaxRows+2].Repeated, "all are counted")
-	l.Tell(at(122))
-	assert.Empty(t, l.strange.rows, "and forgotten")
+	l.Flush(at(1))
+	reported := refusedLines(t, dir)
+	require.Len(t, reported, MaxRows+2)
+	assert.Equal(t, "any", reported[MaxRows].Route, "the others together")
+	assert.Empty(t, reported[MaxRows].Remote)
+	assert.Equal(t, "unauthenticated", reported[MaxRows].Outcome)
+	assert.Equal(t, "ci", reported[MaxRows+1].Name)
+	l.Flush(at(61))
+	reported = refusedLines(t, dir)
+	require.Len(t, reported, MaxRows+3)
+	assert.Equal(t, int64(callers-MaxRows-1), reported[MaxRows+2].Repeated, "all are counted")
+	l.Flush(at(122))
+	assert.Empty(t, l.unknownCallers.rows, "and forgotten")
 }
 
 // Nobody who is refused pushes what was done out of the log.
@@ -154,7 +154,7 @@ func TestRefusals_TakeNoRoomFromWhatWasDone(t *testing.T) {
 		for range 20 {
 			l.Write(denied(now, "ci", "POST", "/cluster/scrub"))
 		}
-		l.Tell(at(now))
+		l.Flush(at(now))
 	}
 	done := lines(t, filepath.Join(dir, "audit", "audit.log"))
 	assert.Equal(t, []httpapi.Action{action(1), denied(0, "ci", "POST", "/cluster/scrub")}, done)
@@ -177,7 +177,7 @@ func TestRefusals_OfAManagementActionTheFirstIsAmongTheActionsBeforeItIsAnswered
 	assert.Equal(t, []httpapi.Action{first}, lines(t, filepath.Join(dir, "audit", "audit.log")))
 	l.Write(denied(1, "ci", "POST", "/cluster/scrub"))
 	l.Write(denied(2, "ci", "DELETE", "/cluster/workers/{id}"))
-	l.Tell(at(60))
+	l.Flush(at(60))
 	assert.Equal(t, []httpapi.Action{first, denied(2, "ci", "DELETE", "/cluster/workers/{id}")},
 		lines(t, filepath.Join(dir, "audit", "audit.log")))
 	assert.Equal(t, []httpapi.Action{summed(denied(0, "ci", "POST", "/cluster/scrub"), 1, 1, 1)}, refusedLines(t, dir),
@@ -207,13 +207,13 @@ func TestRefusals_WhatCannotBeWrittenIsInTheNodesLogAndWarnedOf(t *testing.T) {
 	blocked := filepath.Join(dir, "audit", "refused.log")
 	require.NoError(t, os.Mkdir(blocked, 0o700))
 	l.Refuse(stranger(0, "10.0.0.1:1"))
-	l.Tell(at(0))
+	l.Flush(at(0))
 	assert.Contains(t, node.String(), "10.0.0.1:1")
 	require.Len(t, l.Warnings(), 1)
 	assert.Contains(t, l.Warnings()[0], "refused requests are not written to the audit log")
 	require.NoError(t, os.Remove(blocked))
 	l.Refuse(stranger(1, "10.0.0.2:1"))
-	l.Tell(at(1))
+	l.Flush(at(1))
 	assert.Empty(t, l.Warnings())
 }
 
@@ -228,7 +228,7 @@ func TestRefusals_NobodyWhoIsRefusedWaitsForTheDisk(t *testing.T) {
 	l.Refuse(stranger(0, "10.0.0.1:1"))
 	go func() {
 		defer close(written)
-		l.Tell(at(0))
+		l.Flush(at(0))
 	}()
 	done := make(chan struct{})
 	go func() {

@@ -99,8 +99,9 @@ func (c *cluster) up(ctx context.Context) (err error) {
 		case err == nil:
 			up = append(up, n)
 		case founded && model.CodeOf(err) == model.CodeUnavailable:
-			c.say("node-%d is left out; the others go on. If it was removed from the cluster, remove its directory, "+
-				"and the next start makes a new node", n.number)
+			c.printf(
+				"node-%d is left out; the others go on. If it was removed from the cluster, remove its directory, "+
+					"and the next start makes a new node", n.number)
 		default:
 			return err
 		}
@@ -223,7 +224,7 @@ func address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 func (c *cluster) follow(n *node, out io.Reader) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
-		c.say("%s", lines.Text())
+		c.printf("%s", lines.Text())
 		if strings.HasPrefix(lines.Text(), "ready ") {
 			close(n.ready)
 			break
@@ -235,13 +236,13 @@ func (c *cluster) follow(n *node, out io.Reader) {
 	ends := c.ends
 	c.mu.Unlock()
 	if !ends {
-		c.say("node-%d has ended: %s; its log is %s", n.number, n.cmd.ProcessState,
+		c.printf("node-%d has ended: %s; its log is %s", n.number, n.cmd.ProcessState,
 			filepath.Join(c.opt.Dir, fmt.Sprintf("node-%d.log", n.number)))
 	}
 	close(n.done)
 }
 
-func (c *cluster) say(format string, args ...any) {
+func (c *cluster) printf(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fmt.Fprintf(c.opt.Out, format+"\n", args...)
@@ -283,7 +284,7 @@ func (c *cluster) explain() {
 		another = fmt.Sprintf("\nCommands go on while one is down if they know another: --server %s,%s://%s", url,
 			scheme, address(c.ports[c.nodes[1].number-1].HTTP))
 	}
-	c.say(`
+	c.printf(`
 %d nodes are up; data and logs are in %s. Any of them takes requests:
 
   export TIERCEL_SERVER=%s%s

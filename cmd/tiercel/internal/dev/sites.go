@@ -49,7 +49,7 @@ func RunSites(ctx context.Context, opt Options) (err error) {
 	if shared != nil {
 		environment = shared.environment()
 	}
-	sites[0].say(`
+	sites[0].printf(`
 Two linked clusters are up; data and logs are in %s. At first, site 1 is the source:
 
   SITE1=%s

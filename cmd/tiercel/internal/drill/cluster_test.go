@@ -43,15 +43,15 @@ func rounds(t *testing.T, name string, otherwise int) int {
 
 func masterOf(t *testing.T, c *procs.Cluster) *procs.Node {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), procs.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), procs.Timeout)
 	defer cancel()
 	m, err := c.Master(ctx)
 	require.NoError(t, err, "%s", c.Logs(10))
 	return m
 }
 
-// settled stops the load and requires that it saw nothing wrong.
-func settled(t *testing.T, c *procs.Cluster, l *procs.Load) {
+// requireConverged stops the load and requires that it saw nothing wrong.
+func requireConverged(t *testing.T, c *procs.Cluster, l *procs.Load) {
 	t.Helper()
 	l.Stop()
 	if !assert.Empty(t, l.Failures()) || !assert.NoError(t, l.Verify()) {
@@ -71,14 +71,14 @@ func TestFailover_KillingTheMasterLosesAndFailsNoWrite(t *testing.T) {
 		master := masterOf(t, c)
 		load.Mark()
 		master.Kill()
-		d, err := load.FirstAck(procs.Patience)
+		d, err := load.FirstAck(procs.Timeout)
 		require.NoError(t, err, "%s", c.Logs(30))
 		took = append(took, d)
 		require.NoError(t, master.Start())
-		require.NoError(t, c.WaitFormed(procs.Patience))
+		require.NoError(t, c.WaitFormed(procs.Timeout))
 		require.Empty(t, load.Failures())
 	}
-	settled(t, c, load)
+	requireConverged(t, c, load)
 	slices.Sort(took)
 	t.Logf("%d acknowledged writes, none lost; kill to first new one: p50 %v, p99 %v, worst %v; slowest request %v",
 		load.Acknowledged.Load(), took[len(took)/2], took[len(took)*99/100], took[len(took)-1], load.Slowest())
@@ -92,21 +92,21 @@ func TestFailover_APausedMasterAcknowledgesNothingAfterTheNewOneHasStarted(t *te
 	old.Pause()
 	load.For(20 * time.Second)
 	old.Resume()
-	require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(30))
+	require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(30))
 	load.For(time.Second)
-	settled(t, c, load)
+	requireConverged(t, c, load)
 }
 
 func TestRollingRestart_FailsNoRequest(t *testing.T) {
 	c := cluster(t, 5)
 	load := procs.StartLoad(c, 8, uint64(time.Now().UnixNano()))
 	for _, n := range c.Nodes {
-		require.NoError(t, n.Stop(procs.Patience))
+		require.NoError(t, n.Stop(procs.Timeout))
 		require.NoError(t, n.Start())
-		require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(30))
+		require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(30))
 		require.Empty(t, load.Failures())
 	}
-	settled(t, c, load)
+	requireConverged(t, c, load)
 	t.Logf("%d acknowledged writes; slowest request %v", load.Acknowledged.Load(), load.Slowest())
 	require.NoError(t, c.Stop())
 }

@@ -186,7 +186,7 @@ func (w *contract) send(wait int, request func() *http.Request) (*http.Request, 
 	w.t.Helper()
 	var resp *http.Response
 	var body []byte
-	procs.Until(procs.Patience, func() bool {
+	procs.Until(procs.Timeout, func() bool {
 		var err error
 		resp, err = w.via.RoundTrip(request())
 		require.NoError(w.t, err)

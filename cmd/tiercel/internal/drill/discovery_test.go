@@ -48,7 +48,7 @@ func (e *etcd) start() {
 		"--listen-peer-urls", e.peers,
 		"--initial-advertise-peer-urls", e.peers, "--initial-cluster", "default="+e.peers)
 	require.NoError(e.t, e.cmd.Start())
-	require.True(e.t, procs.Until(procs.Patience, func() bool {
+	require.True(e.t, procs.Until(procs.Timeout, func() bool {
 		resp, err := http.Get(url + "/health")
 		if err != nil {
 			return false
@@ -89,21 +89,21 @@ func TestDiscovery_NodesFindEachOtherThroughEtcdAndDoNotNeedItAfterwards(t *test
 	victim := c.Nodes[2]
 	victim.Kill()
 	require.NoError(t, victim.Start())
-	require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(30))
+	require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(30))
 	late, err := c.Add()
 	require.NoError(t, err)
 	assert.Error(t, late.WaitReady(5*time.Second), "it knows nobody")
 	e.start()
-	require.NoError(t, late.WaitReady(procs.Patience), "%s", c.Logs(30))
-	settled(t, c, load)
+	require.NoError(t, late.WaitReady(procs.Timeout), "%s", c.Logs(30))
+	requireConverged(t, c, load)
 
 	// Everybody is told to found, and nobody founds a second time: one that lost its
 	// disk joins.
 	lost := c.Nodes[0]
-	require.NoError(t, lost.Stop(procs.Patience))
+	require.NoError(t, lost.Stop(procs.Timeout))
 	require.NoError(t, os.Rename(lost.Dir(), lost.Dir()+".lost"))
 	require.NoError(t, lost.Start())
-	require.NoError(t, lost.WaitReady(procs.Patience), "%s", c.Logs(30))
+	require.NoError(t, lost.WaitReady(procs.Timeout), "%s", c.Logs(30))
 	var status struct {
 		ClusterID string `json:"cluster_id"`
 	}

@@ -109,7 +109,7 @@ func eachRole(t *testing.T, do func(t *testing.T, number int)) {
 func goesOn(t *testing.T, load *procs.Load) {
 	t.Helper()
 	before := load.Acknowledged.Load()
-	assert.True(t, procs.Until(procs.Patience, func() bool { return load.Acknowledged.Load() > before+100 }),
+	assert.True(t, procs.Until(procs.Timeout, func() bool { return load.Acknowledged.Load() > before+100 }),
 		"the cluster goes on")
 }
 
@@ -123,7 +123,7 @@ func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		load.For(2 * time.Second)
 		d.hangs(func() {
 			load.Mark()
-			took, err := load.FirstAck(procs.Patience)
+			took, err := load.FirstAck(procs.Timeout)
 			require.NoError(t, err, "%s", cluster.Logs(40))
 			before := load.Acknowledged.Load()
 			load.For(8 * time.Second)
@@ -137,9 +137,9 @@ func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 				require.NoError(t, n.Start())
 			}
 		}
-		require.NoError(t, cluster.WaitFormed(procs.Patience), "%s", cluster.Logs(40))
+		require.NoError(t, cluster.WaitFormed(procs.Timeout), "%s", cluster.Logs(40))
 		load.For(time.Second)
-		settled(t, cluster, load)
+		requireConverged(t, cluster, load)
 		t.Logf("%d acknowledged writes, none lost or failed; slowest request %v: %s", load.Acknowledged.Load(),
 			load.Slowest(), load.SlowestWhat())
 	})
@@ -165,7 +165,7 @@ func stoppable(t *testing.T, dir string, n int) (stop, resume func()) {
 		text, _ := os.ReadFile("/proc/self/mounts") // without it the wait fails
 		return bytes.Contains(text, []byte(at+" fuse"))
 	}
-	require.True(t, procs.Until(procs.Patience, there), "the file system was not mounted")
+	require.True(t, procs.Until(procs.Timeout, there), "the file system was not mounted")
 	return func() { require.NoError(t, cmd.Process.Signal(syscall.SIGSTOP)) }, func() {
 		require.NoError(t, cmd.Process.Signal(syscall.SIGCONT))
 	}
@@ -195,9 +195,9 @@ func TestDisk_WhatLiesOnOneThatAnswersNothingIsReadElsewhere(t *testing.T) {
 	slowest := load.Slowest()
 	resume()
 	stopped = false
-	require.NoError(t, cluster.WaitFormed(procs.Patience), "%s", cluster.Logs(40))
+	require.NoError(t, cluster.WaitFormed(procs.Timeout), "%s", cluster.Logs(40))
 	load.For(time.Second)
-	settled(t, cluster, load)
+	requireConverged(t, cluster, load)
 	t.Logf("%d acknowledged writes, none lost or failed; slowest request %v", load.Acknowledged.Load(), slowest)
 }
 
@@ -212,7 +212,7 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		failing := cluster.Nodes[of-1]
 		d.ask(ext4Shutdown, noLogFlush)
 		load.Mark()
-		took, err := load.FirstAck(procs.Patience)
+		took, err := load.FirstAck(procs.Timeout)
 		require.NoError(t, err, "%s", cluster.Logs(40))
 		before := load.Acknowledged.Load()
 		load.For(5 * time.Second)
@@ -220,7 +220,7 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		goesOn(t, load)
 		within := 5 * time.Second
 		if of == 1 {
-			within = procs.Patience
+			within = procs.Timeout
 		}
 		if status, err := failing.WaitEnd(within); err == nil {
 			assert.Equal(t, 1, status)
@@ -233,10 +233,10 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		command(t, "umount", d.at)
 		command(t, "mount", "-o", "loop", filepath.Join(dir, fmt.Sprintf("disk-%d", of)), d.at)
 		require.NoError(t, failing.Start())
-		require.NoError(t, failing.WaitReady(procs.Patience))
-		require.NoError(t, cluster.WaitFormed(procs.Patience), "%s", cluster.Logs(40))
+		require.NoError(t, failing.WaitReady(procs.Timeout))
+		require.NoError(t, cluster.WaitFormed(procs.Timeout), "%s", cluster.Logs(40))
 		load.For(time.Second)
-		settled(t, cluster, load)
+		requireConverged(t, cluster, load)
 		t.Logf("%d acknowledged writes, none lost or failed; slowest request %v: %s", load.Acknowledged.Load(),
 			load.Slowest(), load.SlowestWhat())
 	})
@@ -273,12 +273,12 @@ func TestDisk_OneThatIsFullIsNoYesAndTheClusterGoesOn(t *testing.T) {
 			require.NoError(t, n.Start())
 		}
 	}
-	require.NoError(t, cluster.WaitFormed(procs.Patience), "%s", cluster.Logs(40))
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.NoError(t, cluster.WaitFormed(procs.Timeout), "%s", cluster.Logs(40))
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		w := h.worker(cluster.Nodes[2])
 		return w.Free > w.Total/2
 	}), "%+v", h.worker(cluster.Nodes[2]))
-	settled(t, cluster, load)
+	requireConverged(t, cluster, load)
 }
 
 type zeros struct{}

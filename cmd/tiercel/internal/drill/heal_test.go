@@ -33,11 +33,11 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	// A dead worker: repair from five missed heartbeats on, evacuation at ten.
 	// Volumes of the first moments, with fewer copies, have theirs: what only the victim held
 	// would have to be copied when it is back.
-	h.until("every copy to be there", procs.Patience, h.quiet)
+	h.until("every copy to be there", procs.Timeout, h.quiet)
 	victim := h.victim()
 	id := h.worker(victim).ID
 	victim.Kill()
-	h.until("a repair", procs.Patience, func() bool {
+	h.until("a repair", procs.Timeout, func() bool {
 		state := h.worker(victim).State
 		return (state == "unreachable" || state == "decommissioned") &&
 			slices.ContainsFunc(h.jobs("repair"), func(j jobView) bool { return j.Subject == id })
@@ -57,15 +57,15 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	// It comes back: nothing is copied for that.
 	before := h.rested(id)
 	require.NoError(t, victim.Start())
-	require.NoError(t, h.c.WaitFormed(procs.Patience), "%s", h.c.Logs(30))
-	h.until("quiet", procs.Patience, h.quiet)
+	require.NoError(t, h.c.WaitFormed(procs.Timeout), "%s", h.c.Logs(30))
+	h.until("quiet", procs.Timeout, h.quiet)
 	assert.Equal(t, before, h.copied(id), "nothing is copied because it returned: %+v", h.jobs(""))
 	h.readAll(h.via, nil)
 
 	// An empty worker: a rebalance under a limit, while reads and writes go on.
 	late, err := h.c.Add()
 	require.NoError(t, err)
-	require.NoError(t, late.WaitReady(procs.Patience))
+	require.NoError(t, late.WaitReady(procs.Timeout))
 	const limit = 20 * mib
 	var job jobView
 	require.NoError(t, h.c.Do(h.via, http.MethodPost, "/cluster/rebalance",
@@ -91,7 +91,7 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 		return len(h.worker(victim).VolumeList) == 0 && h.quiet()
 	})
 	require.NoError(t, h.c.Do(h.via, http.MethodDelete, "/cluster/workers/"+leaver.ID, nil, "", nil))
-	h.until("its end", procs.Patience, func() bool { return !victim.Running() })
+	h.until("its end", procs.Timeout, func() bool { return !victim.Running() })
 	h.readAll(h.via, nil)
 
 	load.Stop()
@@ -109,7 +109,7 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 	h.configure(`{"rebalance":{"automatic":false},"compaction":{"dead_share":0,"merge_below_bytes":0}}`)
 	h.fill(16)
 	// the only whole copy of a volume must not be the one that is spoilt
-	h.until("every copy to be there", procs.Patience, h.quiet)
+	h.until("every copy to be there", procs.Timeout, h.quiet)
 	load := procs.StartLoad(h.c, 3, uint64(time.Now().UnixNano()))
 	load.For(time.Second)
 	flipped, open := map[string]lie{}, 0
@@ -134,9 +134,9 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 		h.c.Do(h.via, http.MethodPost, "/cluster/scrub", http.Header{"Content-Type": {"application/json"}}, "", nil))
 	h.until("the scrub and the repairs", 3*time.Minute, h.quiet)
 	h.readAll(h.via, nil)
-	var mended []string
-	h.until("every wrong byte to be what it was", 3*procs.Patience, func() bool {
-		mended = nil
+	var repaired []string
+	h.until("every wrong byte to be what it was", 3*procs.Timeout, func() bool {
+		repaired = nil
 		for base, f := range flipped {
 			list := h.worker(f.on).VolumeList
 			i := slices.IndexFunc(list, func(v volumeView) bool { return fmt.Sprint(v.ID)+".vol" == base })
@@ -147,15 +147,15 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 				t.Logf("%s has the wrong byte still", f.name)
 				return false
 			default:
-				mended = append(mended, base)
+				repaired = append(repaired, base)
 			}
 		}
 		return true
 	})
-	assert.NotEmpty(t, mended)
+	assert.NotEmpty(t, repaired)
 	t.Logf("%d volumes had a wrong byte in one copy, %d of them while they took appends; all are as they were: "+
 		"%d there, the others moved",
-		len(flipped), open, len(mended))
+		len(flipped), open, len(repaired))
 	load.Stop()
 	require.Empty(t, load.Failures())
 	require.NoError(t, load.Verify())
@@ -207,7 +207,7 @@ func (h *healing) flipTheOnlyCopy(path string) {
 	assert.Equal(h.t, []string{path}, h.unreadable(), "nothing else was lost with it")
 	require.NoError(h.t, h.c.Do(h.via, http.MethodDelete, "/files"+path, nil, "", nil))
 	delete(h.sums, path)
-	h.until("the volume to be gone", procs.Patience, func() bool {
+	h.until("the volume to be gone", procs.Timeout, func() bool {
 		_, err := os.Stat(name)
 		return errors.Is(err, fs.ErrNotExist) && h.quiet()
 	})

@@ -125,7 +125,7 @@ func (h *healing) readAll(n *procs.Node, excused func(path string) bool) {
 	for path, want := range h.sums {
 		var resp *http.Response
 		sum, cut := sha256.New(), false
-		procs.Until(procs.Patience, func() (answered bool) {
+		procs.Until(procs.Timeout, func() (answered bool) {
 			var err error
 			resp, err = patient.Get(n.URL() + "/files" + path)
 			require.NoError(h.t, err)
@@ -235,7 +235,7 @@ func (h *healing) copied(worker string) (sum uint64) {
 func (h *healing) rested(worker string) (sum uint64) {
 	h.t.Helper()
 	var since time.Time
-	h.until("the copying to come to rest", procs.Patience, func() bool {
+	h.until("the copying to come to rest", procs.Timeout, func() bool {
 		if now := h.copied(worker); now != sum || since.IsZero() {
 			sum, since = now, time.Now()
 		}

@@ -22,7 +22,7 @@ import (
 func awaitProbe(t *testing.T, n *procs.Node, path, want string) {
 	t.Helper()
 	var body []byte
-	ok := procs.Until(procs.Patience, func() bool {
+	ok := procs.Until(procs.Timeout, func() bool {
 		if resp, err := http.Get(n.Server() + path); err == nil {
 			body, _ = io.ReadAll(resp.Body)
 			resp.Body.Close()
@@ -39,21 +39,21 @@ func listenAsSystemd(t *testing.T) (await func(string)) {
 	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close() })
 	t.Setenv("NOTIFY_SOCKET", name)
-	heard := make(chan string, 10_000)
+	received := make(chan string, 10_000)
 	go func() {
 		for buf := make([]byte, 4096); ; {
 			n, _, err := conn.ReadFrom(buf)
 			if err != nil {
 				return
 			}
-			heard <- string(buf[:n])
+			received <- string(buf[:n])
 		}
 	}()
 	return func(want string) {
 		for last := ""; !strings.Contains(last, want); {
 			select {
-			case last = <-heard:
-			case <-time.After(procs.Patience):
+			case last = <-received:
+			case <-time.After(procs.Timeout):
 				t.Fatalf("systemd has not heard %q; the last was %q", want, last)
 			}
 		}
@@ -86,7 +86,7 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 		all.Go(func() { assert.NoError(t, c.Do(n, "POST", "/cluster/init", nil, "", &answers[i])) })
 	}
 	all.Wait()
-	require.NoError(t, c.WaitFormed(procs.Patience))
+	require.NoError(t, c.WaitFormed(procs.Timeout))
 	id := answers[0].ClusterID
 	for i, n := range c.Nodes {
 		require.Equal(t, id, answers[i].ClusterID)
@@ -109,7 +109,7 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 		}
 	}
 	require.Contains(t, tiercel(t, founder, "init", "--wait"), id+" exists already")
-	require.NoError(t, founder.WaitReady(procs.Patience))
+	require.NoError(t, founder.WaitReady(procs.Timeout))
 	requireFile(t, founder, "/models/a", "kept")
 }
 
@@ -119,7 +119,7 @@ func TestInit_ReturnsWhenTheNodeServesWhetherItsClusterIsNewOrNot(t *testing.T) 
 	t.Cleanup(func() { c.Kill() })
 	n := c.Nodes[0]
 	initThenReady := func() (f api.Founding) {
-		require.True(t, procs.Until(procs.Patience, func() bool {
+		require.True(t, procs.Until(procs.Timeout, func() bool {
 			f = api.Founding{}
 			return c.Do(n, "POST", "/cluster/init", nil, "", &f) == nil && len(f.NotJoined) == 0
 		}), c.Logs(40))

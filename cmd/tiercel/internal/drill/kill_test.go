@@ -147,7 +147,7 @@ func TestKill_WhatWasAcknowledgedIsThereAfterKillMinus9(t *testing.T) {
 		}
 		// A moment after some writes, however long they take here.
 		some, later := int64(10+random.IntN(100)), time.Duration(random.IntN(300))*time.Millisecond
-		require.True(t, procs.Until(procs.Patience, func() bool { return acked.Load() >= some || t.Failed() }),
+		require.True(t, procs.Until(procs.Timeout, func() bool { return acked.Load() >= some || t.Failed() }),
 			"the writers hardly got to write")
 		timer := time.AfterFunc(later, func() { _ = s.cmd.Process.Kill() })
 		wg.Wait()

@@ -101,7 +101,7 @@ func (l *ladder) install(args ...string) {
 func (l *ladder) installEnding() {
 	l.t.Helper()
 	var out, errs string
-	for valid := 2 * time.Second; valid < procs.Patience; valid *= 2 {
+	for valid := 2 * time.Second; valid < procs.Timeout; valid *= 2 {
 		var status int
 		text := l.must("license", "issue", "--level", "enterprise", "--valid-for", valid.String())
 		if status, out, errs = l.run(text, "license", "install", "-"); status == 0 {
@@ -121,7 +121,7 @@ func (l *ladder) joins(n *procs.Node) *procs.Node {
 		err = n.Start()
 	}
 	require.NoError(l.t, err)
-	require.NoError(l.t, n.WaitReady(procs.Patience))
+	require.NoError(l.t, n.WaitReady(procs.Timeout))
 	return n
 }
 
@@ -130,7 +130,7 @@ func (l *ladder) refused(says ...string) *procs.Node {
 	l.t.Helper()
 	n, err := l.c.Add()
 	require.NoError(l.t, err)
-	status, err := n.WaitEnd(procs.Patience)
+	status, err := n.WaitEnd(procs.Timeout)
 	require.NoError(l.t, err)
 	assert.Equal(l.t, 1, status)
 	log, err := os.ReadFile(n.Dir() + ".log")
@@ -174,7 +174,7 @@ func (l *ladder) workerIDs() (ids []string) {
 // followers waits for so many healthy workers beside the master.
 func (l *ladder) followers(n int) (ids []string) {
 	l.t.Helper()
-	require.True(l.t, procs.Until(procs.Patience, func() bool {
+	require.True(l.t, procs.Until(procs.Timeout, func() bool {
 		ids = l.workerIDs()
 		return len(ids) == n
 	}), "%d healthy workers beside the master: %v", n, ids)

@@ -68,7 +68,7 @@ func (l *ladder) copies(path string, wanted int, limited bool) {
 		Durable int    `json:"copies_durable"`
 		Limited string `json:"limited_by"`
 	}
-	ok := procs.Until(procs.Patience, func() bool {
+	ok := procs.Until(procs.Timeout, func() bool {
 		var receipt struct{ Tier json.RawMessage }
 		tier.Limited = ""
 		if l.c.Do(l.c.Nodes[0], "PUT", "/files"+path, nil, "content", &receipt) != nil ||
@@ -110,7 +110,7 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	l.joins(nil)
 	l.check(rung{level: "professional", workers: "5", async: true, sync: true, disks: true})
 	l.copies("/models/professional", 3, false)
-	assert.True(t, procs.Until(procs.Patience, func() bool { return l.roles() == 5 }), "five vote: %d", l.roles())
+	assert.True(t, procs.Until(procs.Timeout, func() bool { return l.roles() == 5 }), "five vote: %d", l.roles())
 	l.refused("allows 5 data workers, and the cluster has 5; the level enterprise allows more",
 		"(enterprise) allows it, but a node installs its licence only once it is in the cluster",
 		"own.txt --server http://HOST:PORT")
@@ -126,11 +126,11 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	l.check(rung{level: "enterprise", workers: "unlimited", async: true, sync: true, disks: true, balance: true})
 
 	l.install("--level", "free")
-	assert.True(t, procs.Until(procs.Patience, func() bool { return len(l.diskTerms()) == 1 }),
+	assert.True(t, procs.Until(procs.Timeout, func() bool { return len(l.diskTerms()) == 1 }),
 		"all disks are alike to placement where they are not licensed")
 	l.goesOn("downgrade", 6)
 	l.installEnding()
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return strings.Contains(l.must("license", "show"), "state        expired")
 	}))
 	assert.Contains(t, l.must("status"), "expired on")
@@ -148,11 +148,11 @@ func (l *ladder) noFailover(other *procs.Node) {
 		_ = l.c.Get(other, "/cluster/status", &s) // it may answer with an error at first
 		return s
 	}
-	require.True(l.t, procs.Until(procs.Patience, func() bool { return state().State == "no_master" }))
+	require.True(l.t, procs.Until(procs.Timeout, func() bool { return state().State == "no_master" }))
 	assert.False(l.t, procs.Until(5*time.Second, func() bool { return state().State == "healthy" }),
 		"nobody takes over by itself")
 	require.NoError(l.t, l.c.Nodes[0].Start())
-	require.NoError(l.t, l.c.Nodes[0].WaitReady(procs.Patience))
+	require.NoError(l.t, l.c.Nodes[0].WaitReady(procs.Timeout))
 }
 
 // failsOver kills the master of so many nodes: writes go on, and it comes back.
@@ -164,11 +164,11 @@ func (l *ladder) failsOver(other *procs.Node, nodes int) {
 		through = other
 	}
 	master.Kill()
-	assert.True(l.t, procs.Until(procs.Patience, func() bool {
+	assert.True(l.t, procs.Until(procs.Timeout, func() bool {
 		return l.c.Do(through, "PUT", "/files/models/after-failover", nil, "content", nil) == nil
 	}), "another one is master now")
 	require.NoError(l.t, master.Start())
-	require.NoError(l.t, master.WaitReady(procs.Patience))
+	require.NoError(l.t, master.WaitReady(procs.Timeout))
 	l.followers(nodes - 1)
 }
 
@@ -181,7 +181,7 @@ func (l *ladder) staysIn(n *procs.Node) {
 	l.joins(n)
 	delete(west, n.Number())
 	// Its row is healthy all the time; that the master has seen it again is known from the log.
-	require.True(l.t, procs.Until(procs.Patience, func() bool {
+	require.True(l.t, procs.Until(procs.Timeout, func() bool {
 		return strings.Contains(l.c.Logs(400), "which the licence does not allow; it stays where it was")
 	}), "the master says why the label did not count")
 	l.followers(4)
@@ -210,7 +210,7 @@ func (l *ladder) goesOn(when string, workers int) {
 		require.NoError(l.t, l.c.Soon(l.c.Nodes[0], "/cluster/workers/"+id, &w))
 		return w.Volumes
 	}
-	require.True(l.t, procs.Until(procs.Patience, func() bool { return len(held(ids[0])) == 0 }),
+	require.True(l.t, procs.Until(procs.Timeout, func() bool { return len(held(ids[0])) == 0 }),
 		"it is drained to its end")
 	l.must("drain", ids[0], "--cancel")
 	l.must("scrub")
@@ -237,13 +237,13 @@ func TestLicense_AFileThatIsNoLicenceIsToldAtTheStartAndOneThatHasEndedIsNot(t *
 	assert.Equal(t, 2, status)
 	assert.Contains(t, log, "cannot be read")
 
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return exec.Command(build(t), "license", "verify", file(good)).Run() != nil
 	}))
 	dir := t.TempDir()
 	level := func(license, want string) {
 		s := start(t, dir, "--license", file(license))
-		assert.True(t, procs.Until(procs.Patience, func() bool {
+		assert.True(t, procs.Until(procs.Timeout, func() bool {
 			out, _ := exec.Command(build(t), "license", "show", "--server",
 				strings.TrimSuffix(s.base, "/api/v1/storage")).Output()
 			return strings.Contains(string(out), "level        "+want)
@@ -255,6 +255,6 @@ func TestLicense_AFileThatIsNoLicenceIsToldAtTheStartAndOneThatHasEndedIsNot(t *
 	level(good, "standard")                         // an older one changes nothing
 	level(issue("--level", "enterprise", "--valid-from", "2099-01-01"), "standard")
 	issued := time.Now().Unix() // of the newest licence, or later
-	require.True(t, procs.Until(procs.Patience, func() bool { return time.Now().Unix() > issued }), "the next second")
+	require.True(t, procs.Until(procs.Timeout, func() bool { return time.Now().Unix() > issued }), "the next second")
 	level(issue("--level", "professional"), "professional")
 }

@@ -84,10 +84,10 @@ func (l *ladder) replicas(path string, durably bool) (ids []string) {
 // land there.
 func (l *ladder) lands() {
 	l.t.Helper()
-	require.True(l.t, procs.Until(procs.Patience, func() bool { return len(l.diskTerms()) == 2 }),
+	require.True(l.t, procs.Until(procs.Timeout, func() bool { return len(l.diskTerms()) == 2 }),
 		"hard disks count for more than others")
 	nodes, drained := l.workers(), map[string]bool{}
-	require.True(l.t, procs.Until(procs.Patience, func() bool {
+	require.True(l.t, procs.Until(procs.Timeout, func() bool {
 		open, elsewhere := l.explain().Open, 0
 		for _, v := range open {
 			for _, m := range v.Members {
@@ -132,7 +132,7 @@ func (l *ladder) moved(n *procs.Node) {
 	l.t.Helper()
 	for id, of := range l.workers() {
 		if of == n {
-			assert.True(l.t, procs.Until(procs.Patience, func() bool {
+			assert.True(l.t, procs.Until(procs.Timeout, func() bool {
 				var w struct{ DC string }
 				return l.c.Get(l.c.Nodes[0], "/cluster/workers/"+id, &w) == nil && w.DC == "west"
 			}), "the label that waited counts now")
@@ -147,7 +147,7 @@ func (l *ladder) repairs(path string) {
 	l.t.Helper()
 	nodes, master := l.workers(), masterOf(l.t, l.c)
 	victim := ""
-	require.True(l.t, procs.Until(procs.Patience, func() bool {
+	require.True(l.t, procs.Until(procs.Timeout, func() bool {
 		held := l.replicas(path, true)
 		for _, id := range held {
 			if n := nodes[id]; n != master && n != l.c.Nodes[0] {
@@ -157,7 +157,7 @@ func (l *ladder) repairs(path string) {
 		return len(held) == 3 && victim != ""
 	}), "%s has its three copies: %v", path, l.replicas(path, true))
 	nodes[victim].Kill()
-	require.True(l.t, procs.Until(procs.Patience, func() bool {
+	require.True(l.t, procs.Until(procs.Timeout, func() bool {
 		held := l.replicas(path, true)
 		return len(held) == 3 && !slices.Contains(held, victim)
 	}), "three others hold it: %v\n%s", l.replicas(path, true), l.c.Logs(20))
@@ -192,11 +192,11 @@ func TestLicense_DisksAreEvenedOutByThemselvesAtEnterpriseAndNotBelow(t *testing
 		}
 		return count
 	}
-	h.until("a volume to be full", procs.Patience, func() bool { return sealed(c.Nodes[0]) > 0 })
+	h.until("a volume to be full", procs.Timeout, func() bool { return sealed(c.Nodes[0]) > 0 })
 	empty, err := c.Add()
 	require.NoError(t, err)
-	require.NoError(t, empty.WaitReady(procs.Patience))
-	h.until("the report of the empty disk", procs.Patience, func() bool { return h.worker(empty).Total > 0 })
+	require.NoError(t, empty.WaitReady(procs.Timeout))
+	h.until("the report of the empty disk", procs.Timeout, func() bool { return h.worker(empty).Total > 0 })
 	// Disks are compared every three seconds.
 	assert.False(t, procs.Until(6*time.Second, func() bool { return len(h.jobs("rebalance")) > 0 }),
 		"nothing begins by itself at professional")
@@ -205,7 +205,7 @@ func TestLicense_DisksAreEvenedOutByThemselvesAtEnterpriseAndNotBelow(t *testing
 		"no effect: auto rebalancing needs the licence level enterprise, and this cluster has professional")
 
 	l.install("--level", "enterprise")
-	h.until("a rebalance that begins by itself and ends", procs.Patience, func() bool {
+	h.until("a rebalance that begins by itself and ends", procs.Timeout, func() bool {
 		return slices.ContainsFunc(h.jobs("rebalance"), func(j jobView) bool {
 			return j.State == "done"
 		}) && sealed(empty) > 0

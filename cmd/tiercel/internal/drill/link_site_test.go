@@ -32,7 +32,7 @@ func newSite(t *testing.T, args ...string) *site {
 	}
 	conn, err := goclient.New(goclient.Options{
 		Server: strings.Join(servers, ","), Token: f.admin, Authorities: f.roots, Tenant: "acme",
-		Timeout: procs.Patience,
+		Timeout: procs.Timeout,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -52,7 +52,7 @@ func (s *site) try(verb string, args ...string) (output string, status int) {
 // link runs a verb until it succeeds: on a slow machine a link may look disconnected for a moment.
 func (s *site) link(verb string, args ...string) (output string) {
 	s.t.Helper()
-	ok := procs.Until(procs.Patience, func() bool {
+	ok := procs.Until(procs.Timeout, func() bool {
 		var status int
 		output, status = s.try(verb, args...)
 		return status == 0
@@ -68,7 +68,7 @@ func (s *site) await(role, state string) (l api.Link) {
 		l, _ = s.conn.Link(s.t.Context(), "dr")
 		return l.Role == role && l.State == state
 	}
-	for before := (api.LinkAmount{}); !procs.Until(procs.Patience, reached); before = l.Backlog {
+	for before := (api.LinkAmount{}); !procs.Until(procs.Timeout, reached); before = l.Backlog {
 		shown, _ := json.Marshal(l)
 		require.NotEqual(s.t, before, l.Backlog, "it does not become %s and %s: %s", role, state, shown)
 	}
@@ -81,7 +81,7 @@ func (s *site) crash(n *procs.Node) {
 	require.NoError(s.t, n.Start())
 }
 
-func (s *site) formed() { require.NoError(s.t, s.WaitFormed(procs.Patience)) }
+func (s *site) formed() { require.NoError(s.t, s.WaitFormed(procs.Timeout)) }
 
 // seeded is content that is made from a seed whenever it is needed.
 type seeded struct {

@@ -119,7 +119,7 @@ func (d *twoSites) writeWhileNodesCrash() {
 // parts waits until west has at least n parts of the large file, with the one at offset 0 among them.
 func (d *twoSites) parts(n int) []api.File {
 	var list api.Listing
-	require.True(d.t, procs.Until(procs.Patience, func() bool {
+	require.True(d.t, procs.Until(procs.Timeout, func() bool {
 		err := d.west.Do(d.west.Nodes[0], "GET", "/files?prefix="+model.PartsDir,
 			http.Header{"X-Tenant-ID": {"acme"}}, "", &list)
 		return err == nil && len(list.Files) >= n && strings.HasSuffix(list.Files[0].Path, "-000000000000")
@@ -154,7 +154,7 @@ func (d *twoSites) cutDuringALargeFile() {
 	east.link("set", "--limit", "0")
 	for round := 1; round < d.crashes; round++ {
 		s, sent := []*site{east, west}[round%2], d.line.Bytes()
-		procs.Until(procs.Patience/8, func() bool { return d.line.Bytes() > sent+d.largeBytes/16 })
+		procs.Until(procs.Timeout/8, func() bool { return d.line.Bytes() > sent+d.largeBytes/16 })
 		s.crash(masterOf(t, s.Cluster))
 		s.formed()
 	}

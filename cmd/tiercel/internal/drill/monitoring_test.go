@@ -93,7 +93,7 @@ func (p *scraper) numbers(query string) (n int, err error) {
 func (p *scraper) await(queries ...string) {
 	p.t.Helper()
 	for _, query := range queries {
-		if !procs.Until(procs.Patience, func() bool { n, _ := p.numbers(query); return n > 0 }) {
+		if !procs.Until(procs.Timeout, func() bool { n, _ := p.numbers(query); return n > 0 }) {
 			log, _ := os.ReadFile(p.log)
 			p.t.Fatalf("no result: %s\n%s", query, log)
 		}

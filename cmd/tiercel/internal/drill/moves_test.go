@@ -28,15 +28,15 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 			require.NoError(t, err)
 			t.Cleanup(c.Kill)
 			l := procs.StartLoad(c, 4, 1)
-			require.True(t, procs.Until(procs.Patience, func() bool { return l.Acknowledged.Load() > 50 }))
+			require.True(t, procs.Until(procs.Timeout, func() bool { return l.Acknowledged.Load() > 50 }))
 			restart := func(what string, nodes ...*procs.Node) {
 				for _, n := range nodes {
 					n.JoinAll = true
 					require.NoError(t, n.Start())
 				}
-				require.NoError(t, c.WaitFormed(procs.Patience), "%s: %s", what, c.Logs(40))
+				require.NoError(t, c.WaitFormed(procs.Timeout), "%s: %s", what, c.Logs(40))
 				before := l.Acknowledged.Load()
-				require.True(t, procs.Until(procs.Patience, func() bool { return l.Acknowledged.Load() > before+50 }),
+				require.True(t, procs.Until(procs.Timeout, func() bool { return l.Acknowledged.Load() > before+50 }),
 					"%s: writes go on", what)
 			}
 			c.Kill()
@@ -48,7 +48,7 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 			b.Kill()
 			a.RPC, b.RPC = b.RPC, a.RPC
 			restart("two have swapped their addresses", a, b)
-			settled(t, c, l)
+			requireConverged(t, c, l)
 
 			out, err := exec.Command(build(t), "status", "--server", c.Nodes[2].Server(), "--timeout",
 				(30 * time.Second).String()).CombinedOutput()

@@ -70,15 +70,15 @@ func cutOff(t *testing.T, c *procs.Cluster, load *procs.Load, waits, goesOn []*p
 	t.Helper()
 	waiting, going := load.Through(waits, 4), load.Through(goesOn, 4)
 	began := time.Now()
-	took, err := going.FirstAck(procs.Patience)
+	took, err := going.FirstAck(procs.Timeout)
 	require.NoError(t, err, "%s", c.Logs(40))
 	going.For(8*time.Second - time.Since(began))
 	assert.Zero(t, waiting.Acknowledged.Load(), "writes were acknowledged by %v, which hear no quorum", waits)
 	rules(t, "-F OUTPUT")
-	require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(40))
-	settled(t, c, waiting) // each writer's first write was queued, and is done now
+	require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(40))
+	requireConverged(t, c, waiting) // each writer's first write was queued, and is done now
 	assert.GreaterOrEqual(t, waiting.Acknowledged.Load(), int64(4))
-	settled(t, c, going)
+	requireConverged(t, c, going)
 	return took
 }
 
@@ -107,7 +107,7 @@ func TestPartition_NeverTwoMastersAcknowledge(t *testing.T) {
 				took := cutOff(t, cluster, load, []*procs.Node{old}, others)
 				t.Logf("%s: first new write acknowledged after %v", c.name, took)
 			}
-			settled(t, cluster, load)
+			requireConverged(t, cluster, load)
 			t.Logf("%d acknowledged writes, none lost; slowest request %v", load.Acknowledged.Load(), load.Slowest())
 		})
 	}
@@ -136,5 +136,5 @@ func TestPartition_AMinorityWithItsMasterWaitsAndAMajorityGoesOn(t *testing.T) {
 		}
 	}
 	cutOff(t, cluster, load, minority, majority)
-	settled(t, cluster, load)
+	requireConverged(t, cluster, load)
 }

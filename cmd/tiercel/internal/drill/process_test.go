@@ -139,7 +139,7 @@ func startUnlicensed(t *testing.T, dir string, more ...string) *server {
 			require.Fail(t, "no ready line", "%q; logs: %s", text, s.logs.String())
 		}
 		s.base = "http://" + m[1] + "/api/v1/storage"
-	case <-time.After(procs.Patience):
+	case <-time.After(procs.Timeout):
 		s.kill()
 		require.Fail(t, "it does not get ready", "%s", s.logs.String())
 	}

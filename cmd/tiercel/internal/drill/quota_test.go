@@ -121,15 +121,15 @@ func (q *quotaRace) put(
 	return 0, []byte("no answer in time")
 }
 
-type tenantStand struct {
+type tenantUsage struct {
 	Limit    int64 `json:"limit_bytes"`
 	Used     int64 `json:"used_bytes"`
 	Reserved int64 `json:"reserved_bytes"`
 	Files    int64
 }
 
-func (q *quotaRace) stand(n *procs.Node) (s tenantStand, err error) {
-	var page struct{ Quotas []tenantStand }
+func (q *quotaRace) usage(n *procs.Node) (s tenantUsage, err error) {
+	var page struct{ Quotas []tenantUsage }
 	if err = q.c.Get(n, "/quotas?tenant="+q.tenant, &page); err == nil && len(page.Quotas) == 1 {
 		s = page.Quotas[0]
 	}
@@ -140,7 +140,7 @@ func (q *quotaRace) stand(n *procs.Node) (s tenantStand, err error) {
 func (q *quotaRace) watch(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := q.c.Nodes[i%len(q.c.Nodes)]
-		if s, err := q.stand(n); n.Running() && err == nil && s.Used > q.limit {
+		if s, err := q.usage(n); n.Running() && err == nil && s.Used > q.limit {
 			q.mu.Lock()
 			q.odd = append(q.odd, fmt.Sprintf("%s uses %d of %d", q.tenant, s.Used, q.limit))
 			q.mu.Unlock()
@@ -156,10 +156,10 @@ func (q *quotaRace) check(t *testing.T, n *procs.Node) {
 	for _, size := range q.stored {
 		sum += size
 	}
-	var s tenantStand
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	var s tenantUsage
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		var err error
-		s, err = q.stand(n)
+		s, err = q.usage(n)
 		return err == nil && s.Reserved == 0
 	}), "%s: %d bytes are still reserved", q.tenant, s.Reserved)
 	assert.Equal(t, sum, s.Used, "%s: what was acknowledged is what is counted", q.tenant)
@@ -184,7 +184,7 @@ func TestQuota_32WritersPerTenantRaceToTheLimitThroughKilledMasters(t *testing.T
 	assert.Contains(t, tiercel(t, c.Nodes[0], "quota", "set", "red", "6MiB"),
 		"tenant red may store 6.0 MiB (6291456 bytes)")
 	tiercel(t, c.Nodes[1], "quota", "set", "blue", "40MiB")
-	ctx, cancel := context.WithTimeout(t.Context(), 3*procs.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*procs.Timeout)
 	defer cancel()
 	watching, rest := context.WithCancel(ctx)
 	// About 600 files fit. So many are stored before the first kill and before the second, at
@@ -207,10 +207,10 @@ func TestQuota_32WritersPerTenantRaceToTheLimitThroughKilledMasters(t *testing.T
 	for i := range before {
 		enough := 100
 		if i > 0 {
-			require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(20)) // another one may be lost again
+			require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(20)) // another one may be lost again
 			enough = before[0] + 30
 		}
-		require.True(t, procs.Until(procs.Patience, func() bool { return stored() >= enough }), "%s", c.Logs(20))
+		require.True(t, procs.Until(procs.Timeout, func() bool { return stored() >= enough }), "%s", c.Logs(20))
 		master := masterOf(t, c)
 		master.Kill()
 		before[i] = stored()
@@ -221,7 +221,7 @@ func TestQuota_32WritersPerTenantRaceToTheLimitThroughKilledMasters(t *testing.T
 	rest()
 	watchers.Wait()
 	require.NoError(t, ctx.Err(), "the writers were answered in time")
-	require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(20))
+	require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(20))
 
 	for _, q := range races {
 		q.check(t, c.Nodes[0])

@@ -56,7 +56,7 @@ func contents(t *testing.T, n *procs.Node) map[string]string {
 		for _, f := range listing.Files {
 			var status int
 			var content []byte
-			procs.Until(procs.Patience, func() bool { // the only copy may be on a worker that is slow
+			procs.Until(procs.Timeout, func() bool { // the only copy may be on a worker that is slow
 				status, content = request(t, n, http.MethodGet, "/files"+(&url.URL{Path: f.Path}).EscapedPath(), "")
 				return status != http.StatusServiceUnavailable
 			})
@@ -109,7 +109,7 @@ func quiet(t *testing.T, c *procs.Cluster, n *procs.Node) {
 		passed := time.Since(since).Seconds() // when it is asked, not when it has answered
 		return c.Get(n, "/cluster/status", &s) == nil && s.Archive != nil && s.Archive.Checkpoint > 0 &&
 			passed > s.Archive.Lag+0.2
-	}, procs.Patience, 100*time.Millisecond)
+	}, procs.Timeout, 100*time.Millisecond)
 }
 
 func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
@@ -118,7 +118,7 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 	change(t, c.Nodes[0], "first")
 	quiet(t, c, c.Nodes[0])
 	change(t, c.Nodes[1], "second")
-	settled(t, c, load)
+	requireConverged(t, c, load)
 	quiet(t, c, c.Nodes[0])
 	want := contents(t, c.Nodes[2])
 	var before struct{ Epoch string }
@@ -158,7 +158,7 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 		require.NoError(t, n.Start())
 	}
 	for _, n := range c.Nodes {
-		require.NoError(t, n.WaitReady(procs.Patience), "%s\n%s", out, c.Logs(30))
+		require.NoError(t, n.WaitReady(procs.Timeout), "%s\n%s", out, c.Logs(30))
 	}
 	assert.Equal(t, want, contents(t, c.Nodes[1]), "%s", out)
 	var after struct{ Epoch string }
@@ -166,7 +166,7 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 	assert.NotEqual(t, strings.Split(before.Epoch, ".")[0], strings.Split(after.Epoch, ".")[0],
 		"the generation is another one")
 	require.NoError(t, load.Verify(), "what was acknowledged to the load is there")
-	require.NoError(t, c.WaitFormed(procs.Patience), "it has its voters again")
+	require.NoError(t, c.WaitFormed(procs.Timeout), "it has its voters again")
 	change(t, c.Nodes[2], "third")
 	assert.Greater(t, len(contents(t, c.Nodes[0])), len(want))
 }
@@ -185,13 +185,13 @@ func requireSameCount(t *testing.T, report string, n *procs.Node) {
 	require.Equal(t, made[1], found[1], "the same words and numbers")
 }
 
-// requireToldToBeAWorker starts an old voter, which holds the log of a life that is over,
+// requireWorkerAdvice starts an old voter, which holds the log of a life that is over,
 // beside the recovered cluster: it ends, and says what to do.
-func requireToldToBeAWorker(t *testing.T, c *procs.Cluster, old, recovered *procs.Node) {
+func requireWorkerAdvice(t *testing.T, c *procs.Cluster, old, recovered *procs.Node) {
 	t.Helper()
 	old.Join = recovered
 	require.NoError(t, old.Start())
-	require.True(t, procs.Until(procs.Patience, func() bool { return !old.Running() }), "it goes on: %s", c.Logs(20))
+	require.True(t, procs.Until(procs.Timeout, func() bool { return !old.Running() }), "it goes on: %s", c.Logs(20))
 	log, err := os.ReadFile(filepath.Join(filepath.Dir(old.Dir()), old.String()+".log"))
 	require.NoError(t, err)
 	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
@@ -206,7 +206,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "catalog.backup")
 	out, err := runVerb(t, "backup", "--server", "http://"+c.Nodes[1].HTTP, file)
 	require.NoError(t, err, out)
-	settled(t, c, load)
+	requireConverged(t, c, load)
 	change(t, c.Nodes[0], "later")
 	for _, n := range c.Nodes {
 		n.Kill()
@@ -248,10 +248,10 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	requireSameCount(t, out, n)
 	n.Join = n // nobody else is there
 	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(procs.Patience), "%s\n%s", out, c.Logs(30))
+	require.NoError(t, n.WaitReady(procs.Timeout), "%s\n%s", out, c.Logs(30))
 	status, answer := request(t, n, http.MethodGet, "/files/models/first-6", "")
 	assert.Equal(t, 503, status, "its content is on workers that are away: %s", answer)
-	requireToldToBeAWorker(t, c, c.Nodes[0], n)
+	requireWorkerAdvice(t, c, c.Nodes[0], n)
 	for _, old := range c.Nodes[:3] {
 		out, err := runVerb(t, "recover", "--worker", "--discard-log", "--yes", "--data-dir", old.Dir())
 		require.NoError(t, err, out)
@@ -263,7 +263,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 		require.NoError(t, old.Start())
 	}
 	for _, old := range c.Nodes[:3] {
-		require.NoError(t, old.WaitReady(procs.Patience), "%s", c.Logs(30))
+		require.NoError(t, old.WaitReady(procs.Timeout), "%s", c.Logs(30))
 	}
 	got := contents(t, c.Nodes[0])
 	for path, sum := range want {

@@ -59,17 +59,17 @@ func TestRestore_BesideALiveClusterLeavesItAlone(t *testing.T) {
 	// It has looked for the old workers long enough to give all of them up.
 	for range 2 {
 		s := start(t, dir, "--heartbeat-interval", "500ms")
-		require.Eventually(t, func() bool { return s.status(t).Workers.Decommissioned == 3 }, procs.Patience,
+		require.Eventually(t, func() bool { return s.status(t).Workers.Decommissioned == 3 }, procs.Timeout,
 			100*time.Millisecond, "%s", s.logs)
 		s.kill()
 	}
 	load.For(time.Second)
-	settled(t, c, load)
+	requireConverged(t, c, load)
 	for _, n := range c.Nodes {
 		require.True(t, n.Running(), "%s", c.Logs(20))
 	}
 	var after statusOf
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return c.Get(c.Nodes[2], "/cluster/status", &after) == nil && after.Workers.Healthy == 3
 	}), "%+v", after)
 	generation := func(epoch string) string { return strings.Split(epoch, ".")[0] }
@@ -127,7 +127,7 @@ func unjournaled(
 		require.Eventually(t, func() bool {
 			a := s.status(t).Archive
 			return a.Checkpoint > 0 && a.Journal >= known.Version
-		}, procs.Patience, 50*time.Millisecond)
+		}, procs.Timeout, 50*time.Millisecond)
 		before := s.status(t).Archive.Journal
 		then(s)
 		late = make(map[string]string)

@@ -38,7 +38,7 @@ func copyDir(t *testing.T, from, to string) {
 // A platform for virtual machines puts the disk of a running node back to a snapshot: of the master, too.
 func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing.T) {
 	c := cluster(t, 3)
-	require.NoError(t, c.WaitFormed(procs.Patience))
+	require.NoError(t, c.WaitFormed(procs.Timeout))
 	load := procs.StartLoadIn(c, 4, uint64(time.Now().UnixNano()), "/models")
 	load.For(2 * time.Second)
 	saved := filepath.Join(t.TempDir(), "saved")
@@ -54,25 +54,25 @@ func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing
 		for range starts {
 			victim.Kill()
 			require.NoError(t, victim.Start())
-			require.NoError(t, c.WaitFormed(procs.Patience))
+			require.NoError(t, c.WaitFormed(procs.Timeout))
 		}
 		victim.Kill()
 		old := raftID(t, victim)
 		copyDir(t, saved, victim.Dir())
 		require.NoError(t, victim.Start())
-		require.True(t, procs.Until(procs.Patience, func() bool { return raftID(t, victim) != old }),
+		require.True(t, procs.Until(procs.Timeout, func() bool { return raftID(t, victim) != old }),
 			"round %d: it still has the Raft id %s\n%s", round, old, c.Logs(30))
-		require.NoError(t, c.WaitFormed(procs.Patience))
+		require.NoError(t, c.WaitFormed(procs.Timeout))
 		load.For(time.Second)
 	}
 
 	// It counts: without another one there is still a master.
 	c.Nodes[2].Kill()
 	load.Mark()
-	_, err := load.FirstAck(procs.Patience)
+	_, err := load.FirstAck(procs.Timeout)
 	require.NoError(t, err)
 	require.NoError(t, c.Nodes[2].Start())
-	require.NoError(t, c.WaitFormed(procs.Patience))
+	require.NoError(t, c.WaitFormed(procs.Timeout))
 	load.Stop()
 	require.Empty(t, load.Failures())
 	require.NoError(t, load.Verify())
@@ -82,7 +82,7 @@ func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing
 // cluster that knows nothing of the newest changes. Then the other one comes back, too.
 func TestRestoredDisk_ChangesThatTheClusterHasForgottenAreMadeAgain(t *testing.T) {
 	c := cluster(t, 3)
-	require.NoError(t, c.WaitFormed(procs.Patience))
+	require.NoError(t, c.WaitFormed(procs.Timeout))
 	master, err := c.Master(t.Context())
 	require.NoError(t, err)
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *procs.Node) bool { return n == master })
@@ -110,11 +110,11 @@ func TestRestoredDisk_ChangesThatTheClusterHasForgottenAreMadeAgain(t *testing.T
 	copyDir(t, saved, forgetful.Dir())
 	require.NoError(t, forgetful.Start())
 	require.NoError(t, lagging.Start())
-	require.NoError(t, lagging.WaitReady(procs.Patience))
+	require.NoError(t, lagging.WaitReady(procs.Timeout))
 	require.Equal(t, "old", content(lagging, "deleted"), "nobody there knows better")
 
 	require.NoError(t, master.Start())
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return content(lagging, "deleted") == "" && content(lagging, "replaced") == "new" &&
 			content(lagging, "added-0") == "added"
 	}), "%s", c.Logs(30))

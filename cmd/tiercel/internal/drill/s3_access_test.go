@@ -45,7 +45,7 @@ func (n *guardedNode) start(t *testing.T) {
 	t.Cleanup(n.kill)
 	ready := regexp.MustCompile(`ready http=(\S+) .* s3=(\S+)\n`)
 	require.Eventually(t, func() bool { return ready.MatchString(n.logs.String()) },
-		procs.Patience, 10*time.Millisecond, "%s", n.logs)
+		procs.Timeout, 10*time.Millisecond, "%s", n.logs)
 	addresses := ready.FindStringSubmatch(n.logs.String())
 	n.rest, n.s3 = addresses[1], addresses[2]
 	n.web = &http.Client{Transport: &http.Transport{
@@ -149,7 +149,7 @@ func (n *guardedNode) refusalsAreSeen(t *testing.T) {
 	assert.Eventually(t, func() bool {
 		text, _ := os.ReadFile(filepath.Join(n.dir, "audit", "refused.log"))
 		return strings.Contains(string(text), `"subject":"/site/shut","outcome":"AccessDenied"`)
-	}, procs.Patience, 10*time.Millisecond)
+	}, procs.Timeout, 10*time.Millisecond)
 }
 
 // A node without descriptors would leave a connection waiting, neither served nor refused.
@@ -160,7 +160,7 @@ func (n *guardedNode) idleConnections(t *testing.T) {
 			c, err := net.Dial("tcp", address)
 			require.NoError(t, err)
 			t.Cleanup(func() { c.Close() })
-			require.NoError(t, c.SetDeadline(time.Now().Add(procs.Patience)))
+			require.NoError(t, c.SetDeadline(time.Now().Add(procs.Timeout)))
 			fmt.Fprint(c, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
 			resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 			require.NotErrorIs(t, err, os.ErrDeadlineExceeded)

@@ -61,7 +61,7 @@ func (e s3Endpoint) shell(t *testing.T, within time.Duration, script string, env
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "sh", "-exc", script)
-	cmd.Dir, cmd.WaitDelay = t.TempDir(), procs.Patience
+	cmd.Dir, cmd.WaitDelay = t.TempDir(), procs.Timeout
 	inherited := slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "AWS_") })
 	cmd.Env = slices.Concat(inherited, env, []string{
 		"URL=" + e.url(), "HOST=" + e.address, "CA=" + e.ca, "CLIENTS=" + clients,
@@ -159,7 +159,7 @@ func TestS3_ClientsBringBackWhatTheyStored(t *testing.T) {
 		for _, e := range nodes {
 			t.Run(name+"/"+e.scheme, func(t *testing.T) {
 				t.Parallel()
-				succeeds(t, e.shell(t, 3*procs.Patience, script+"\ndiff -r $TREE back", "TREE="+tree, "BUCKET="+name))
+				succeeds(t, e.shell(t, 3*procs.Timeout, script+"\ndiff -r $TREE back", "TREE="+tree, "BUCKET="+name))
 			})
 		}
 	}
@@ -177,7 +177,7 @@ func TestS3_TheLinesOfTheReadmeWorkOnANewNode(t *testing.T) {
 	e := s3Endpoint{scheme: "http", address: fmt.Sprintf("127.0.0.1:%d", ports[0])}
 	startUnlicensed(t, t.TempDir(), "--s3", e.address)
 	const prepare = "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY; mkdir my-model; echo 1 >my-model/a; echo 2 >w.bin\n"
-	succeeds(t, e.shell(t, procs.Patience, prepare+strings.ReplaceAll(lines, "127.0.0.1:8890", e.address)))
+	succeeds(t, e.shell(t, procs.Timeout, prepare+strings.ReplaceAll(lines, "127.0.0.1:8890", e.address)))
 	require.Equal(t, "1\n", string(read(t, e.sdk(), "models", "my-model/a")))
 	require.Equal(t, "2\n", string(read(t, e.sdk(), "models", "w.bin")))
 }

@@ -65,7 +65,7 @@ func TestS3_TheLongestKeysAreFilesLikeOthers(t *testing.T) {
 	out, err := runVerb(t, "fsck", "--data-dir", n.Dir())
 	require.NoError(t, err, out)
 	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(procs.Patience))
+	require.NoError(t, n.WaitReady(procs.Timeout))
 	assert.Equal(t, "content", string(read(t, c, bucket, composed)))
 
 	requireUsableOverHTTP(t, n, "/"+bucket+"/", stem)

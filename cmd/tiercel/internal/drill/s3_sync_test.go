@@ -40,7 +40,7 @@ func TestS3_ASyncSurvivesTheDeathOfTheMasterAndOfAnotherNode(t *testing.T) {
 
 	victim := slices.Index(c.Nodes, masterOf(t, c))
 	target.Store(&addresses[victim])
-	sync := s3Endpoint{scheme: "http", address: balancer.Listener.Addr().String()}.shell(t, 3*procs.Patience, `
+	sync := s3Endpoint{scheme: "http", address: balancer.Listener.Addr().String()}.shell(t, 3*procs.Timeout, `
 aws="aws --region us-east-1 --endpoint-url $URL --cli-read-timeout 0"
 $aws s3 mb s3://models
 $aws s3 sync --only-show-errors $TREE s3://models

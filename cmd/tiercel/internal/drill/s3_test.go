@@ -97,7 +97,7 @@ func TestS3_AnUploadInPartsSurvivesTheDeathOfNodes(t *testing.T) {
 		if n%3 == 1 { // the one that was down comes back, and another one goes
 			if down >= 0 {
 				require.NoError(t, c.Nodes[down].Start())
-				require.NoError(t, c.WaitFormed(procs.Patience))
+				require.NoError(t, c.WaitFormed(procs.Timeout))
 			}
 			master, err := c.Master(ctx)
 			require.NoError(t, err)
@@ -125,7 +125,7 @@ func TestS3_AnUploadInPartsSurvivesTheDeathOfNodes(t *testing.T) {
 	require.NoError(t, err, "the answer to the first may have been lost")
 	assert.Equal(t, done.ETag, again.ETag)
 	require.NoError(t, c.Nodes[down].Start())
-	require.NoError(t, c.WaitFormed(procs.Patience))
+	require.NoError(t, c.WaitFormed(procs.Timeout))
 	for _, client := range clients {
 		require.True(t, bytes.Equal(whole, read(t, client, bucket, key)))
 	}

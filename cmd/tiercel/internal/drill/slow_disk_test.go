@@ -49,13 +49,13 @@ func TestDisk_OneThatIsSlowIsNamedAndWritesGoOnWithoutIt(t *testing.T) {
 		}
 		return false
 	}
-	require.True(t, procs.Until(procs.Patience, named), "%s", cluster.Logs(40))
+	require.True(t, procs.Until(procs.Timeout, named), "%s", cluster.Logs(40))
 	// Nothing but the disk slows the writes down for long, so another try helps where the machine does.
 	without := uint64(0)
-	assert.True(t, procs.Until(procs.Patience, func() bool {
+	assert.True(t, procs.Until(procs.Timeout, func() bool {
 		without = count(func() { d.slowly(load, span) })
 		return without > healthy/4
 	}), "%d writes in %v, %d before", without, span, healthy)
 	t.Logf("%d writes in %v, %d while a disk is slow", healthy, span, without)
-	settled(t, cluster, load)
+	requireConverged(t, cluster, load)
 }

@@ -25,7 +25,7 @@ func run(t *testing.T, args ...string) (status int, stderr string) {
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	require.NoError(t, cmd.Start())
-	timer := time.AfterFunc(procs.Patience, func() { _ = cmd.Process.Kill() })
+	timer := time.AfterFunc(procs.Timeout, func() { _ = cmd.Process.Kill() })
 	defer timer.Stop()
 	_ = cmd.Wait() // its status is looked at below
 	assert.Empty(t, out.String(), "nothing is ready")

@@ -51,7 +51,7 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 		var w struct{ Workers []struct{ Role string } }
 		return c.Get(old, "/cluster/workers", &w) == nil && len(w.Workers) == 2 && w.Workers[0].Role != "none" &&
 			w.Workers[1].Role != "none"
-	}, procs.Patience, 50*time.Millisecond)
+	}, procs.Timeout, 50*time.Millisecond)
 	require.Eventually(t, func() bool { // volumes of the time when the master was alone are sealed
 		var v struct {
 			Workers []struct {
@@ -59,7 +59,7 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 			}
 		}
 		return c.Get(old, "/cluster/workers", &v) == nil && v.Workers[0].Volumes > 0 && v.Workers[1].Volumes > 0
-	}, procs.Patience, 50*time.Millisecond)
+	}, procs.Timeout, 50*time.Millisecond)
 	for i := range 50 {
 		putFile(t, old, fmt.Sprintf("/models/%d", i), fmt.Sprintf("content %d", i))
 	}
@@ -67,7 +67,7 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 	require.Error(t, err)
 	require.Contains(t, out, "the data directory is in use by process ", "it still runs")
 	old.Kill()
-	require.NoError(t, standby.Stop(procs.Patience))
+	require.NoError(t, standby.Stop(procs.Timeout))
 
 	out, err = takeover(t, standby)
 	require.NoError(t, err, "the plan can be done")
@@ -75,20 +75,20 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 	out, err = takeover(t, standby, "--yes")
 	require.NoError(t, err, out)
 	require.NoError(t, standby.Start())
-	require.NoError(t, standby.WaitReady(procs.Patience), "%s", c.Logs(30))
+	require.NoError(t, standby.WaitReady(procs.Timeout), "%s", c.Logs(30))
 	for i := range 50 {
 		requireFile(t, standby, fmt.Sprintf("/models/%d", i), fmt.Sprintf("content %d", i))
 	}
 	putFile(t, standby, "/models/after", "alone")
 
 	require.NoError(t, old.Start())
-	status, err := old.WaitEnd(procs.Patience)
+	status, err := old.WaitEnd(procs.Timeout)
 	require.NoError(t, err)
 	assert.Equal(t, 1, status)
 	assert.Contains(t, c.Logs(5), "start this node again with --join")
 	old.Join = standby
 	require.NoError(t, old.Start())
-	require.NoError(t, old.WaitReady(procs.Patience), "%s", c.Logs(30))
+	require.NoError(t, old.WaitReady(procs.Timeout), "%s", c.Logs(30))
 	requireFile(t, old, "/models/after", "alone")
 	requireFile(t, old, "/models/49", "content 49")
 	putFile(t, old, "/models/both", "two copies")

@@ -80,7 +80,7 @@ func (r *spanReceiver) trace(number int) map[string]receivedSpan {
 func (r *spanReceiver) await(t *testing.T, number int, paths ...string) (found map[string]receivedSpan) {
 	t.Helper()
 	for _, path := range paths {
-		arrived := procs.Until(procs.Patience, func() bool { found = r.trace(number); return found[path].Span != nil })
+		arrived := procs.Until(procs.Timeout, func() bool { found = r.trace(number); return found[path].Span != nil })
 		require.True(t, arrived, "trace %d lacks %q: %v", number, path, found)
 	}
 	return found
@@ -118,7 +118,7 @@ func TestTraces_EachSampledRequestOfABatchIsOneTraceAcrossNodes(t *testing.T) {
 		do("PUT", 0, traceparent(15, "01"), "{}")
 		return r.trace(15)[copied].Span != nil
 	}
-	require.True(t, procs.Until(procs.Patience, replicated), "%v", r.trace(15))
+	require.True(t, procs.Until(procs.Timeout, replicated), "%v", r.trace(15))
 	var writers sync.WaitGroup
 	for i := 1; i <= sampled; i++ {
 		writers.Go(func() { do("PUT", i, traceparent(i, "01"), "{}") })

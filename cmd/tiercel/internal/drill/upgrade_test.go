@@ -39,8 +39,8 @@ func buildReleased(t *testing.T) string {
 	return filepath.Join(dir, "tiercel")
 }
 
-// stand is what the status says about the upgrade.
-type stand struct {
+// upgradeProgress is what the status says about the upgrade.
+type upgradeProgress struct {
 	Version  uint32 `json:"cluster_version"`
 	State    string
 	Warnings []api.Warning
@@ -58,14 +58,14 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 	t.Cleanup(c.Kill)
 	load := procs.StartLoad(c, 6, uint64(time.Now().UnixNano()))
 	load.For(2 * time.Second)
-	var now stand
+	var now upgradeProgress
 	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &now))
 	released := max(1, now.Version) // the first program does not name its version
 	for i, n := range c.Nodes {
-		require.NoError(t, n.Stop(procs.Patience))
+		require.NoError(t, n.Stop(procs.Timeout))
 		n.Binary = newer
 		require.NoError(t, n.Start())
-		require.NoError(t, c.WaitFormed(procs.Patience), "%s is upgraded\n%s", n, c.Logs(30))
+		require.NoError(t, c.WaitFormed(procs.Timeout), "%s is upgraded\n%s", n, c.Logs(30))
 		load.For(time.Second)
 		require.Empty(t, load.Failures())
 		if i == 0 {
@@ -78,29 +78,29 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 			assert.Contains(t, fmt.Sprint(now.Warnings), "the cluster is being upgraded")
 		}
 	}
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil &&
 			strings.Contains(fmt.Sprint(now.Warnings), "upgrade.hold")
 	}), "%+v", now)
 	assert.Equal(t, released, now.Version)
 	require.NoError(t,
 		c.Do(c.Nodes[0], http.MethodPut, "/cluster/config", anyVersion, `{"upgrade":{"hold":false}}`, nil))
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return c.Soon(c.Nodes[0], "/cluster/status", &now) == nil && now.Version > released
 	}), "%+v\n%s", now, c.Logs(30))
 	load.For(time.Second)
 
 	// The older program cannot follow the log any more, and must not harm the others by trying.
 	back := c.Nodes[1]
-	require.NoError(t, back.Stop(procs.Patience))
+	require.NoError(t, back.Stop(procs.Timeout))
 	back.Binary = older
 	require.NoError(t, back.Start())
-	require.True(t, procs.Until(procs.Patience, func() bool { return !back.Running() }))
+	require.True(t, procs.Until(procs.Timeout, func() bool { return !back.Running() }))
 	assert.Contains(t, c.Logs(20), "upgrade this node")
 	load.For(time.Second)
 	back.Binary = newer
 	require.NoError(t, back.Start())
-	require.NoError(t, c.WaitFormed(procs.Patience), "%s", c.Logs(30))
-	settled(t, c, load)
+	require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(30))
+	requireConverged(t, c, load)
 	t.Logf("%d acknowledged writes; slowest request %v", load.Acknowledged.Load(), load.Slowest())
 }

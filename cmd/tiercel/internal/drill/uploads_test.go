@@ -60,7 +60,7 @@ func TestUploads(t *testing.T) {
 }
 
 func tenantClient(t *testing.T, server, tenant string) *goclient.Client {
-	client, err := goclient.New(goclient.Options{Server: server, Tenant: tenant, Timeout: procs.Patience})
+	client, err := goclient.New(goclient.Options{Server: server, Tenant: tenant, Timeout: procs.Timeout})
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client
@@ -153,7 +153,7 @@ func (w *uploader) repeatedBatch() {
 		header := http.Header{"Content-Type": {"application/x-ndjson"}, "Idempotency-Key": {"batch"}}
 		body := `{"path":"/b/1","data_base64":"eA=="}` + "\n" + `{"path":"/b/2","data_base64":"eA=="}`
 		var answer api.BatchAnswer
-		require.True(w.t, procs.Until(procs.Patience, func() bool {
+		require.True(w.t, procs.Until(procs.Timeout, func() bool {
 			return w.c.Do(w.c.Nodes[0], "POST", "/batch", header, body, &answer) == nil && answer.Stored == 2
 		}), "%+v", answer)
 		return []uint64{answer.Items[0].Receipt.Version, answer.Items[1].Receipt.Version}
@@ -238,7 +238,7 @@ func (w *uploader) killed() {
 	})
 	put := exec.CommandContext(t.Context(), build(t), "put", dir, "/models/d", "--server", address, "--timeout", "3m")
 	require.NoError(t, put.Start())
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		open, listing := w.open(), w.must("GET", "/files?prefix=/models/d/", "")
 		return len(open) == 1 && open[0].SizeBytes == 32<<20 && bytes.Count(listing, []byte(".json")) == 300
 	}))
@@ -247,7 +247,7 @@ func (w *uploader) killed() {
 	master.Kill()
 	other := masterOf(t, w.c)
 	require.NoError(t, master.Start())
-	require.NoError(t, master.WaitReady(procs.Patience))
+	require.NoError(t, master.WaitReady(procs.Timeout))
 
 	var sent func() []string
 	w.base = other.Server()

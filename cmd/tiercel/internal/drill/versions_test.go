@@ -239,7 +239,7 @@ func (b *versionedBucket) expiry() {
 	})
 	require.NoError(t, err)
 	b.cli("config", "set", "uploads.expire_after_seconds=1")
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		_, err := b.s3.ListParts(t.Context(), &s3.ListPartsInput{
 			Bucket: b.name, Key: new("u"), UploadId: upload.UploadId,
 		})

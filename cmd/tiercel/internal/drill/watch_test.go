@@ -18,7 +18,7 @@ func (f *fortress) awaitWarning(on *procs.Node, code, about string) {
 	f.t.Helper()
 	var status api.ClusterStatus
 	matches := func(w api.Warning) bool { return w.Code == code && strings.Contains(w.Text, about) }
-	require.True(f.t, procs.Until(procs.Patience, func() bool {
+	require.True(f.t, procs.Until(procs.Timeout, func() bool {
 		return f.Get(on, "/cluster/status", &status) == nil && slices.ContainsFunc(status.Warnings, matches)
 	}), "no %s in %+v", code, status.Warnings)
 }
@@ -38,7 +38,7 @@ func TestWatch_ANodeTellsOfTheOthersAlsoWithoutAQuorum(t *testing.T) {
 
 	var before, after api.EventList
 	var history api.History
-	require.True(t, procs.Until(procs.Patience, func() bool {
+	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return errors.Join(f.Get(last, "/cluster/history", &history),
 			f.Get(first, "/cluster/events", &before)) == nil &&
 			len(history.Points) > 0

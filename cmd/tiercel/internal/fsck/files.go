@@ -196,7 +196,7 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 		return errLost
 	case state == catalog.ExtentDropped:
 		return fmt.Errorf("it names volume %d, which is gone", id)
-	case !c.isMember(row):
+	case !c.holdsReplica(row):
 		return errElsewhere
 	}
 	end := c.states[id].End

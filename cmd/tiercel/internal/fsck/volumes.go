@@ -42,7 +42,7 @@ func (c *check) checkVolumes() {
 	c.rows = map[uint64]*messages.VolumeRow{}
 	for _, row := range c.catalog.Volumes() {
 		c.rows[row.Id] = row
-		if !c.isMember(row) {
+		if !c.holdsReplica(row) {
 			continue
 		}
 		id := model.VolumeID(row.Id)
@@ -102,7 +102,7 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 // payload is the length of the records in a volume that ends at end.
 func payload(end uint64) int64 { return max(0, int64(end)-volume.DataStart) }
 
-func (c *check) isMember(row *messages.VolumeRow) bool {
+func (c *check) holdsReplica(row *messages.VolumeRow) bool {
 	for _, m := range row.Members {
 		if m.Node == string(c.node.NodeID) {
 			return true

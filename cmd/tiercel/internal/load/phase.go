@@ -112,7 +112,7 @@ func (b *bench) run(ctx context.Context, p phase) outcome {
 				if c.gaveUp != nil {
 					return // a new request would ignore Retry-After
 				}
-				if err != nil && pointless(err) {
+				if err != nil && isFatal(err) {
 					once.Do(func() { fatal = err })
 					stop(err)
 				}
@@ -202,8 +202,8 @@ func (c *connection) fetch(ctx context.Context, f stored) error {
 	return nil
 }
 
-// pointless reports whether every other request would fail the same way.
-func pointless(err error) bool {
+// isFatal reports whether every other request would fail the same way.
+func isFatal(err error) bool {
 	switch model.CodeOf(err) {
 	case model.CodeUnauthenticated, model.CodePermissionDenied, model.CodeLicenseDenied, model.CodeInvalidArgument,
 		model.CodeTooLarge:

@@ -24,7 +24,7 @@ const (
 // Dialer connects a node to other clusters. It is safe for concurrent use.
 type Dialer struct {
 	path     string
-	patience patience
+	timeouts timeouts
 
 	mu        sync.Mutex
 	secrets   map[string]secret
@@ -35,7 +35,7 @@ type Dialer struct {
 
 // Open returns a dialer with the secrets of a file, or with none if path is empty.
 func Open(path string) (*Dialer, error) {
-	d := &Dialer{path: path, patience: defaultPatience, endpoints: map[[2]string]*endpoint{}}
+	d := &Dialer{path: path, timeouts: defaultTimeouts, endpoints: map[[2]string]*endpoint{}}
 	if path == "" {
 		return d, nil
 	}
@@ -125,7 +125,7 @@ func (d *Dialer) choose(dial *messages.LinkDial) ([]*endpoint, error) {
 			if err := s.allows(u); err != nil {
 				return nil, err
 			}
-			d.endpoints[key] = newEndpoint(u.String(), s, d.patience)
+			d.endpoints[key] = newEndpoint(u.String(), s, d.timeouts)
 		}
 		if e := d.endpoints[key]; e.failed.Load() {
 			e.recheck()

@@ -23,26 +23,26 @@ const (
 	maxErrorBytes = 16 << 10
 )
 
-// patience limits a request by its progress, so that a slow line works.
-type patience struct {
+// timeouts limits a request by its progress, so that a slow line works.
+type timeouts struct {
 	quiet  time.Duration // without progress, after which the node is asked whether it is ready
 	probe  time.Duration // for that answer
 	silent time.Duration // without progress, after which the request ends in any case
 }
 
-var defaultPatience = patience{quiet: time.Second, probe: 4 * time.Second, silent: 2 * time.Minute}
+var defaultTimeouts = timeouts{quiet: time.Second, probe: 4 * time.Second, silent: 2 * time.Minute}
 
 // endpoint is one node of another cluster, with the connections to it.
 type endpoint struct {
 	url, token string
 	transport  *http.Transport // used without a client, so no redirect is followed
-	patience   patience
+	timeouts   timeouts
 	failed     atomic.Bool
 	rechecking atomic.Bool
 }
 
-func newEndpoint(url string, s secret, p patience) *endpoint {
-	return &endpoint{url: url, token: s.Token, patience: p, transport: &http.Transport{
+func newEndpoint(url string, s secret, p timeouts) *endpoint {
+	return &endpoint{url: url, token: s.Token, timeouts: p, transport: &http.Transport{
 		DialContext:            (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 		TLSClientConfig:        &tls.Config{RootCAs: s.roots, MinVersion: tls.VersionTLS12},
 		TLSHandshakeTimeout:    20 * time.Second,
@@ -55,7 +55,7 @@ func newEndpoint(url string, s secret, p patience) *endpoint {
 
 // ready reports whether the node says soon that it can serve.
 func (e *endpoint) ready(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, e.patience.probe)
+	ctx, cancel := context.WithTimeout(ctx, e.timeouts.probe)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, e.url+"/readyz?writes=true", nil)
 	if err != nil {
@@ -68,7 +68,7 @@ func (e *endpoint) ready(ctx context.Context) bool {
 // recheck finds out in the background whether a failed endpoint works again, so that no call waits for that.
 func (e *endpoint) recheck() {
 	if e.rechecking.CompareAndSwap(false, true) {
-		time.AfterFunc(e.patience.quiet, func() {
+		time.AfterFunc(e.timeouts.quiet, func() {
 			defer e.rechecking.Store(false)
 			if e.ready(context.Background()) {
 				e.failed.Store(false)
@@ -96,11 +96,11 @@ func (e *endpoint) watch(ctx context.Context, moved *atomic.Bool, others bool) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(e.patience.quiet):
+		case <-time.After(e.timeouts.quiet):
 		}
 		if moved.Swap(false) {
 			last = time.Now()
-		} else if time.Since(last) > e.patience.silent || others && !e.ready(ctx) && !moved.Load() {
+		} else if time.Since(last) > e.timeouts.silent || others && !e.ready(ctx) && !moved.Load() {
 			return
 		}
 	}

@@ -120,7 +120,7 @@ func TestSecrets_ARunningLinkGetsANewTokenOnlyFromAPrivateFile(t *testing.T) {
 
 func TestCall_SkipsEndpointsThatFailAndUsesThemAgainLater(t *testing.T) {
 	d, _ := Open("")
-	d.patience.quiet = 10 * time.Millisecond
+	d.timeouts.quiet = 10 * time.Millisecond
 	var back atomic.Bool
 	stuck := node(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -132,7 +132,7 @@ func TestCall_SkipsEndpointsThatFailAndUsesThemAgainLater(t *testing.T) {
 			silent(w, r)
 		}
 	})
-	d.patience.probe, d.patience.silent = time.Hour, time.Hour
+	d.timeouts.probe, d.timeouts.silent = time.Hour, time.Hour
 	good := node(t, echo)
 	call := caller(t, d, "", "http://127.0.0.1:1", node(t, refusing(503, "unavailable")), stuck, good)
 	for range 8 {
@@ -156,7 +156,7 @@ func TestCall_KeepsTheErrorsOfTheClusterAndMakesAllOthersUnavailable(t *testing.
 		Code: model.CodeNotFound, Op: "link", Message: "no", Details: map[string]string{"reason": "no_link"},
 	}, err)
 
-	d.patience.quiet, d.patience.silent = 10*time.Millisecond, 200*time.Millisecond
+	d.timeouts.quiet, d.timeouts.silent = 10*time.Millisecond, 200*time.Millisecond
 	for name, serve := range map[string]http.HandlerFunc{
 		"a redirect":     http.RedirectHandler(node(t, echo), http.StatusTemporaryRedirect).ServeHTTP,
 		"another server": refusing(404, "NoSuchBucket"),

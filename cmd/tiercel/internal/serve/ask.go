@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	actorPatience = time.Second
-	pollEvery     = 50 * time.Millisecond
+	actorTimeout = time.Second
+	pollEvery    = 50 * time.Millisecond
 )
 
-// askActor returns an actor's reply, or nil if none comes within actorPatience.
+// askActor returns an actor's reply, or nil if none comes within actorTimeout.
 func askActor[R messages.Headed](ctx context.Context, s *serving, to *actor.PID, request messages.Headed) (reply R) {
-	ctx, cancel := context.WithTimeout(ctx, actorPatience)
+	ctx, cancel := context.WithTimeout(ctx, actorTimeout)
 	defer cancel()
 	if answer, err := s.node.Edge().Ask(ctx, to, messages.WithHeader(request)); err == nil {
 		reply, _ = answer.(R)

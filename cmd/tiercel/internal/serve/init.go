@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	surveyTries  = 2                // a message is lost while the connection to its node is down
-	joinPatience = 15 * time.Second // for the nodes to join
+	surveyTries = 2                // a message is lost while the connection to its node is down
+	joinTimeout = 15 * time.Second // for the nodes to join
 )
 
 // Init implements httpapi.Node. It waits until this node serves and the nodes that answered have joined, also if the
@@ -33,7 +33,7 @@ func (s *serving) Init(ctx context.Context) (api.Founding, error) {
 			out.NotJoined = append(out.NotJoined, r.Address)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinPatience)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	poll(ctx, func() bool {
 		for _, r := range s.survey(ctx, out.NotJoined, decision.Founder) {

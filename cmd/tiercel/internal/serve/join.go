@@ -12,8 +12,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// lookTime bounds the search for an existing cluster before one is founded.
-const lookTime = 30 * time.Second
+// lookupTimeout bounds the search for an existing cluster before one is founded.
+const lookupTimeout = 30 * time.Second
 
 // joins decides whether a new data directory is for a node that joins a cluster. With
 // discovery a node founds one only when it was told to and nobody is registered: if
@@ -47,9 +47,9 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 	if !d.Found {
 		return true, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	others, err := s.finder.Look(ctx)
+	others, err := s.finder.Lookup(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -78,9 +78,9 @@ func forClients(ctx context.Context, address string) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// tellAside logs a warning if this start set the node's old data aside. Under a supervisor that restarts the node, this
-// would otherwise go unnoticed.
-func (s *serving) tellAside(aside *datadir.Aside) {
+// warnSetAside logs a warning if this start set the node's old data aside. Under a supervisor that restarts the node,
+// this would otherwise go unnoticed.
+func (s *serving) warnSetAside(aside *datadir.Aside) {
 	if aside == nil {
 		return
 	}

@@ -50,9 +50,9 @@ func readLicense(file string) (licence, error) {
 	return licence{keys: keys, text: string(text)}, nil
 }
 
-// beside extends a license_denied refusal to join: it says whether the node's own --license would help. A node cannot
-// install its licence before it has joined, so the operator must.
-func (l licence) beside(refusal error, file string, now time.Time) error {
+// explainRefusal extends a license_denied refusal to join: it says whether the node's own --license would help. A node
+// cannot install its licence before it has joined, so the operator must.
+func (l licence) explainRefusal(refusal error, file string, now time.Time) error {
 	var e *model.Error
 	if l.text == "" || !errors.As(refusal, &e) || e.Code != model.CodeLicenseDenied {
 		return refusal
@@ -64,7 +64,7 @@ func (l licence) beside(refusal error, file string, now time.Time) error {
 	with := *e
 	var no *model.Error
 	switch {
-	case errors.As(own.Judge(now, ""), &no):
+	case errors.As(own.CheckValid(now, ""), &no):
 		with.Message += fmt.Sprintf(". The licence of --license %s is no help: %s", file, no.Message)
 	case license.Of(own.Facts()).Allows(e.Details):
 		with.Message += fmt.Sprintf(". The licence %s of --license %s (%s) allows it, but a node installs its "+

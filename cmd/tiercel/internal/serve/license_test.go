@@ -47,13 +47,13 @@ func TestLicense_ARefusedNewcomerHearsWhatItsOwnFileWouldDo(t *testing.T) {
 		{full, own(license.Enterprise, 0, -time.Minute),
 			"The licence of --license own.txt is no help: the licence l-own expired at 2026-03-04T05:05:07Z"},
 	} {
-		got := c.own.beside(c.refusal, "own.txt", now)
+		got := c.own.explainRefusal(c.refusal, "own.txt", now)
 		assert.Contains(t, got.Error(), c.says)
 		assert.Contains(t, got.Error(), c.refusal.(*model.Error).Message, "what the cluster said comes first")
 		assert.Equal(t, model.CodeLicenseDenied, model.CodeOf(got))
-		assert.Equal(t, c.refusal, licence{}.beside(c.refusal, "", now),
+		assert.Equal(t, c.refusal, licence{}.explainRefusal(c.refusal, "", now),
 			"without a file of its own it hears what the cluster says")
 	}
 	other := errors.New("something else")
-	assert.Equal(t, other, own(license.Enterprise, 0, time.Hour).beside(other, "own.txt", now))
+	assert.Equal(t, other, own(license.Enterprise, 0, time.Hour).explainRefusal(other, "own.txt", now))
 }

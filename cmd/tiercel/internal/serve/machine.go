@@ -54,8 +54,8 @@ func (s *serving) httpURL(advertised string) string {
 	return scheme + net.JoinHostPort(host, port)
 }
 
-// whyNot describes a listen error, without the name of the system call.
-func whyNot(err error) string {
+// listenProblem describes a listen error, without the name of the system call.
+func listenProblem(err error) string {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return "another process listens there"
 	}

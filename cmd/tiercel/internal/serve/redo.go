@@ -23,15 +23,15 @@ func (s *serving) redo(ctx context.Context) {
 				notices = append(notices, notice)
 			}
 		}
-		told := notices
+		reported := notices
 		if err != nil {
 			s.log.Error("changes that the cluster has forgotten could not all be made again; it is tried again",
 				"error", err)
-			told = append(told[:len(told):len(told)],
+			reported = append(reported[:len(reported):len(reported)],
 				fmt.Sprintf("changes that the cluster has forgotten wait in its data directory to be made again: %v",
 					err))
 		}
-		s.notices.Store(&told)
+		s.notices.Store(&reported)
 		if err == nil {
 			return
 		}

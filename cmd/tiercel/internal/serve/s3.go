@@ -28,7 +28,7 @@ func (s *serving) listenS3() (err error) {
 		return nil
 	}
 	return model.Errorf(model.CodeUnavailable, "listen",
-		"--s3 %s cannot be used: %s; choose another with --s3, or say --s3 off", s.cfg.S3, whyNot(err))
+		"--s3 %s cannot be used: %s; choose another with --s3, or say --s3 off", s.cfg.S3, listenProblem(err))
 }
 
 // s3Ready returns the S3 part of the ready line.
@@ -49,7 +49,7 @@ func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error)
 			"without --auth-tokens there is one key: access key %s, secret key %s", access.DefaultKey,
 			access.DefaultKey)
 	}
-	return access.DefaultKey, &model.Anybody, nil
+	return access.DefaultKey, &model.Anonymous, nil
 }
 
 func (s *serving) serveS3() error {
@@ -63,7 +63,7 @@ func (s *serving) serveS3() error {
 	if err != nil {
 		return err
 	}
-	return s.http.ServeBeside(s.s3, "s3", handler, s3.Refuse)
+	return s.http.ServeProtocol(s.s3, "s3", handler, s3.Refuse)
 }
 
 // refusedS3 counts and audits a request that failed authentication or authorization.

@@ -19,8 +19,8 @@ import (
 	"tiercel/httpapi"
 )
 
-// lookEvery is how often the files of tokens and certificates are checked for changes.
-const lookEvery = 2 * time.Second
+// reloadInterval is how often the files of tokens and certificates are checked for changes.
+const reloadInterval = 2 * time.Second
 
 // secrets holds the node's tokens, certificates, link secrets and audit log.
 type secrets struct {
@@ -101,7 +101,7 @@ func (s *serving) watch(files *watch.Watch, what, path string, reload func() (ch
 		defer signal.Stop(hangup)
 		select {
 		case <-s.secretsRead:
-			files.Run(s.secrets.base, lookEvery, hangup, func() {
+			files.Run(s.secrets.base, reloadInterval, hangup, func() {
 				changes, err := reload()
 				s.readAgain(what, path, changes, err)
 			})

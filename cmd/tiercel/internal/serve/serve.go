@@ -74,7 +74,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		go s.redo(ctx)
 		s.stopLinks = s.links.start(ctx)
 	case err := <-s.halted:
-		return &haltedError{s.licence.beside(err, s.cfg.License, time.Now()), s.samePorts()}
+		return &haltedError{s.licence.explainRefusal(err, s.cfg.License, time.Now()), s.samePorts()}
 	case err := <-failed:
 		return err
 	case <-ctx.Done():
@@ -149,7 +149,7 @@ func (s *serving) open(ctx context.Context) error {
 	}
 	if s.listener, err = net.Listen("tcp", s.cfg.HTTP); err != nil {
 		return model.Errorf(model.CodeUnavailable, "listen",
-			"--http %s cannot be used: %s; choose another with --http", s.cfg.HTTP, whyNot(err))
+			"--http %s cannot be used: %s; choose another with --http", s.cfg.HTTP, listenProblem(err))
 	}
 	if err := s.listenS3(); err != nil {
 		return err
@@ -161,7 +161,7 @@ func (s *serving) open(ctx context.Context) error {
 	if s.data, err = actors.OpenData(fs, rand.Reader, joins); err != nil {
 		return err
 	}
-	s.tellAside(s.data.Dir.SetAside())
+	s.warnSetAside(s.data.Dir.SetAside())
 	if g := s.data.GaveUp; g != nil {
 		s.log.Warn("this node could not go on with its log", "notice", g.Notice())
 	}

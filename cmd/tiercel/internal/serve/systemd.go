@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// startPatience is how long 'systemctl start' waits for a node to serve. It must return all the same if the node
+	// startTimeout is how long 'systemctl start' waits for a node to serve. It must return all the same if the node
 	// waits for other nodes or for init, because the caller may start those next.
-	startPatience = 5 * time.Second
-	notifyEvery   = 200 * time.Millisecond
+	startTimeout = 5 * time.Second
+	notifyEvery  = 200 * time.Millisecond
 )
 
 // notifySystemd reports the state of the node as sd_notify(3) describes, if systemd asks for that. It reports that the
@@ -51,7 +51,7 @@ func systemdState(r *readiness, age time.Duration) string {
 		return "READY=1\nSTATUS=serving"
 	}
 	status := "STATUS=" + strings.ReplaceAll(r.reason, "\n", " ")
-	if age >= startPatience {
+	if age >= startTimeout {
 		return "READY=1\n" + status
 	}
 	return status
@@ -62,7 +62,7 @@ func (s *serving) notify(socket, state string) {
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket})
 	if err == nil {
 		defer conn.Close()
-		_ = conn.SetWriteDeadline(time.Now().Add(startPatience)) // fails only on a closed socket
+		_ = conn.SetWriteDeadline(time.Now().Add(startTimeout)) // fails only on a closed socket
 		_, err = conn.Write([]byte(state))
 	}
 	if err != nil {

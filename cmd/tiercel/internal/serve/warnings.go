@@ -35,7 +35,7 @@ func (s *serving) watchWarnings() func() []*messages.Warning {
 	s.secrets.watches.Go(func() {
 		for {
 			select {
-			case <-time.After(lookEvery):
+			case <-time.After(reloadInterval):
 				ofFiles.Store(new(s.fileWarnings()))
 			case <-s.secrets.base.Done():
 				return

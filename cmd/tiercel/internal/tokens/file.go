@@ -123,7 +123,7 @@ func decode(text []byte) (*access.Table, []error) {
 		return nil, []error{errors.New("it is empty; write \"tokens: []\" if nobody shall have access")}
 	case errors.As(err, &wrong):
 		for _, text := range wrong.Errors {
-			problems = append(problems, errors.New(inWords(text)))
+			problems = append(problems, errors.New(redactTypeError(text)))
 		}
 	case err != nil:
 		return nil, []error{err}
@@ -189,8 +189,8 @@ func ParseTime(text string) (time.Time, error) {
 		text)
 }
 
-// inWords rewrites a YAML type error without the quoted value, which may be a secret.
-func inWords(text string) string {
+// redactTypeError rewrites a YAML type error without the quoted value, which may be a secret.
+func redactTypeError(text string) string {
 	line, _, kind := strings.Cut(text, ": cannot unmarshal ")
 	if !kind {
 		return text

@@ -92,7 +92,7 @@ func (s *clashes) directory(ctx context.Context, dir string) *remoteDirectory {
 	}
 	parentKnown := dir != "" && s.known[strings.TrimSuffix(path.Dir(dir), "/")] != nil
 	s.mu.Unlock()
-	d.once.Do(func() { d.empty, d.err = s.look(ctx, dir, parentKnown) })
+	d.once.Do(func() { d.empty, d.err = s.checkDirectory(ctx, dir, parentKnown) })
 	if d.err != nil && model.CodeOf(d.err) != model.CodeInvalidArgument {
 		s.mu.Lock()
 		delete(s.known, dir)
@@ -101,9 +101,9 @@ func (s *clashes) directory(ctx context.Context, dir string) *remoteDirectory {
 	return d
 }
 
-// look asks the server about a directory. If it already has files, a new file adds no clash with it or its parents, so
-// these are not checked.
-func (s *clashes) look(ctx context.Context, dir string, parentKnown bool) (empty bool, err error) {
+// checkDirectory asks the server about a directory. If it already has files, a new file adds no clash with it or its
+// parents, so these are not checked.
+func (s *clashes) checkDirectory(ctx context.Context, dir string, parentKnown bool) (empty bool, err error) {
 	if dir == "" {
 		return false, nil
 	}

@@ -61,7 +61,7 @@ func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions
 	if !o.Recursive {
 		return anything, nil
 	}
-	err := forEach(ctx, o.Jobs, noting(&anything, c.List(ctx, strings.TrimSuffix(p, "/")+"/", "")),
+	err := forEach(ctx, o.Jobs, flagNonEmpty(&anything, c.List(ctx, strings.TrimSuffix(p, "/")+"/", "")),
 		func(e tiercel.Entry) {
 			switch err := c.Delete(ctx, e.File.Path); {
 			case err == nil:
@@ -73,8 +73,8 @@ func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions
 	return anything, err
 }
 
-// noting sets anything once the sequence yields.
-func noting(anything *bool, entries iter.Seq2[tiercel.Entry, error]) iter.Seq2[tiercel.Entry, error] {
+// flagNonEmpty sets anything once the sequence yields.
+func flagNonEmpty(anything *bool, entries iter.Seq2[tiercel.Entry, error]) iter.Seq2[tiercel.Entry, error] {
 	return func(yield func(tiercel.Entry, error) bool) {
 		for e, err := range entries {
 			*anything = *anything || err == nil
@@ -152,7 +152,7 @@ func Relocate(ctx context.Context, c *tiercel.Client, from, to string, o Relocat
 			prefix, inside)
 	}
 	anything := false
-	err := forEach(run, o.Jobs, noting(&anything, c.List(run, prefix, "")), func(e tiercel.Entry) {
+	err := forEach(run, o.Jobs, flagNonEmpty(&anything, c.List(run, prefix, "")), func(e tiercel.Entry) {
 		rest, ok := strings.CutPrefix(e.File.Path, prefix)
 		if !ok {
 			t.fail(e.File.Path, fmt.Errorf("the server lists it below %q", prefix))

@@ -16,7 +16,7 @@ type Watch struct {
 }
 
 // Files records the current state of files. Call it before reading them.
-func Files(paths ...string) *Watch { return &Watch{paths: paths, last: look(paths)} }
+func Files(paths ...string) *Watch { return &Watch{paths: paths, last: fingerprint(paths)} }
 
 // Run polls the files until ctx ends. It calls changed when a file has changed, and for each signal on now.
 func (w *Watch) Run(ctx context.Context, every time.Duration, now <-chan os.Signal, changed func()) {
@@ -32,15 +32,15 @@ func (w *Watch) Run(ctx context.Context, every time.Duration, now <-chan os.Sign
 		case <-tick.C:
 		}
 		// Record the state before reading, so that the next check sees a concurrent change.
-		if seen := look(w.paths); asked || seen != w.last {
+		if seen := fingerprint(w.paths); asked || seen != w.last {
 			w.last = seen
 			changed()
 		}
 	}
 }
 
-// look returns a fingerprint of the files' metadata.
-func look(paths []string) string {
+// fingerprint returns a fingerprint of the files' metadata.
+func fingerprint(paths []string) string {
 	var b strings.Builder
 	for _, path := range paths {
 		info, err := os.Stat(path)

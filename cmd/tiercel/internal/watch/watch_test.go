@@ -19,21 +19,21 @@ func TestFiles_NoticesWhatIsWrittenSwappedRemovedOrAskedFor(t *testing.T) {
 	path := filepath.Join(dir, "f")
 	require.NoError(t, os.WriteFile(path, []byte("one"), 0o600))
 	ctx, cancel := context.WithCancel(t.Context())
-	var told atomic.Int64
+	var reported atomic.Int64
 	now, ended := make(chan os.Signal, 1), make(chan struct{})
 	files := watch.Files(path)
 	// Before it runs, and so before anybody could have read it again.
 	require.NoError(t, os.WriteFile(path, []byte("before"), 0o600))
 	go func() {
 		defer close(ended)
-		files.Run(ctx, time.Millisecond, now, func() { told.Add(1) })
+		files.Run(ctx, time.Millisecond, now, func() { reported.Add(1) })
 	}()
 	next := int64(0)
 	expect := func(what string) {
 		t.Helper()
 		next++
-		require.Eventually(t, func() bool { return told.Load() >= next }, time.Minute, time.Millisecond, what)
-		next = told.Load() // a look in the middle of a write sees two changes
+		require.Eventually(t, func() bool { return reported.Load() >= next }, time.Minute, time.Millisecond, what)
+		next = reported.Load() // a look in the middle of a write sees two changes
 	}
 	expect("written between the first look and the first run")
 	// In one step: emptied and then filled would be two changes.
@@ -56,5 +56,5 @@ func TestFiles_NoticesWhatIsWrittenSwappedRemovedOrAskedFor(t *testing.T) {
 	expect("asked for")
 	cancel()
 	<-ended
-	assert.Equal(t, next, told.Load(), "nothing was told twice")
+	assert.Equal(t, next, reported.Load(), "nothing was told twice")
 }

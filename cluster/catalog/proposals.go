@@ -6,10 +6,10 @@ import (
 	"tiercel/messages"
 )
 
-// RefuseAsked returns why the master must not log a command for another node, or "" if it may. Every voter applies what
-// is in the log, so a command of an unknown kind would stop them all. Commands for the master's own decisions are
+// RefuseProposal returns why the master must not log a command for another node, or "" if it may. Every voter applies
+// what is in the log, so a command of an unknown kind would stop them all. Commands for the master's own decisions are
 // accepted only from the master itself.
-func RefuseAsked(cmd *messages.Command) string {
+func RefuseProposal(cmd *messages.Command) string {
 	switch cmd.GetKind().(type) {
 	case *messages.Command_OpenSession, *messages.Command_PutFile, *messages.Command_DeleteFile,
 		*messages.Command_MoveFile, *messages.Command_ComposeFile,

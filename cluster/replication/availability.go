@@ -6,17 +6,17 @@ import (
 	"tiercel/messages"
 )
 
-// Standing says whether the content of a volume can be read, as far as the catalog knows. A worker that has just gone
-// silent, or a disk that has just failed, is not in the catalog yet.
-type Standing struct {
+// Availability says whether the content of a volume can be read, as far as the catalog knows. A worker that has just
+// gone silent, or a disk that has just failed, is not in the catalog yet.
+type Availability struct {
 	Stranded bool // no intact copy can be reached, but one may come back
 	Lost     bool // a part of the content has no copy any more
 }
 
-// StandingOf returns the standing of a volume. state returns the state of a worker, WORKER_STATE_UNSPECIFIED if it has
-// no row. A volume can be lost in part and stranded in the rest.
-func StandingOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) Standing {
-	s := Standing{Lost: len(row.Lost) > 0}
+// AvailabilityOf returns the standing of a volume. state returns the state of a worker, WORKER_STATE_UNSPECIFIED if it
+// has no row. A volume can be lost in part and stranded in the rest.
+func AvailabilityOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) Availability {
+	s := Availability{Lost: len(row.Lost) > 0}
 	open := row.State == messages.VolumeState_OPEN // its copies cannot be checked yet
 	readable := func(m *messages.VolumeMember) bool {
 		return (open || m.Verified && !m.Damaged) && present(state(m.Node))

@@ -17,10 +17,10 @@ import (
 // Refusal writes an error in the form of another protocol.
 type Refusal func(*fasthttp.Response, error)
 
-// ServeBeside accepts connections on ln for another protocol, as Serve does for ours, with the same limits on
+// ServeProtocol accepts connections on ln for another protocol, as Serve does for ours, with the same limits on
 // connections, requests and slow clients, and with the same TLS. handler answers every request; name is its route in
 // the metrics. refusal answers requests that are malformed or beyond a limit.
-func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.RequestHandler, refusal Refusal) error {
+func (s *Server) ServeProtocol(ln net.Listener, name string, handler fasthttp.RequestHandler, refusal Refusal) error {
 	own := newListener(ln, &s.cfg, s.met, func() []byte {
 		var response fasthttp.Response
 		refusal(&response,
@@ -28,13 +28,13 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 		response.SetConnectionClose()
 		return []byte(response.String())
 	})
-	metrics := s.met.beside(name)
+	metrics := s.met.forProtocol(name)
 	front := net.Listener(own)
 	if s.cfg.TLS != nil {
 		front = &secretListener{own, s}
 	}
 	server := &fasthttp.Server{
-		Name: s.http.Name, Handler: s.traced(name, s.beside(metrics, handler, refusal)),
+		Name: s.http.Name, Handler: s.traced(name, s.wrapProtocol(metrics, handler, refusal)),
 		HeaderReceived: s.headerReceived, Logger: s.http.Logger,
 		StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true,
 		ReadBufferSize: s.http.ReadBufferSize, WriteBufferSize: s.http.WriteBufferSize, ReadTimeout: s.http.ReadTimeout,
@@ -44,7 +44,7 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
 			if e := unreadable(ctx, err); e != nil {
 				refusal(&ctx.Response, e)
-				metrics[0].observeBeside(ctx, 0) // its method is not known
+				metrics[0].observeProtocol(ctx, 0) // its method is not known
 			}
 		},
 	}
@@ -65,14 +65,14 @@ func (s *Server) ServeBeside(ln net.Listener, name string, handler fasthttp.Requ
 // content.
 const framingUnknown = 1 << 50
 
-// beside wraps another protocol's handler with this server's metrics, request limit and body timeouts.
-func (s *Server) beside(
-	metrics *besideMetrics, handler fasthttp.RequestHandler, refusal Refusal,
+// wrapProtocol wraps another protocol's handler with this server's metrics, request limit and body timeouts.
+func (s *Server) wrapProtocol(
+	metrics *protocolMetrics, handler fasthttp.RequestHandler, refusal Refusal,
 ) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) {
 		start := time.Now()
 		defer s.closeIfStopping(ctx)
-		defer func() { metrics[methodIndex(ctx)].observeBeside(ctx, time.Since(start)) }()
+		defer func() { metrics[methodIndex(ctx)].observeProtocol(ctx, time.Since(start)) }()
 		counter := s.traffic.ofS3(ctx)
 		defer func() { counter.answered(ctx.Response.StatusCode(), start) }()
 		if c := connOf(ctx.Conn()); c != nil {
@@ -116,11 +116,11 @@ func (s *Server) CountRefusal(reason model.Code) {
 // knownMethods bounds the label method. The first stands for all that are not listed.
 var knownMethods = [...]string{"any", "GET", "PUT", "HEAD", "POST", "DELETE"}
 
-// besideMetrics are the metrics of another protocol, by method.
-type besideMetrics [len(knownMethods)]*routeMetrics
+// protocolMetrics are the metrics of another protocol, by method.
+type protocolMetrics [len(knownMethods)]*routeMetrics
 
-func (m *httpMetrics) beside(name string) *besideMetrics {
-	var b besideMetrics
+func (m *httpMetrics) forProtocol(name string) *protocolMetrics {
+	var b protocolMetrics
 	for i, method := range knownMethods {
 		b[i] = m.route(name, method)
 	}
@@ -131,8 +131,8 @@ func methodIndex(ctx *fasthttp.RequestCtx) int {
 	return max(0, slices.Index(knownMethods[:], string(ctx.Method())))
 }
 
-// observeBeside counts one answered request, and the code of its error if that is XML as in S3.
-func (r *routeMetrics) observeBeside(ctx *fasthttp.RequestCtx, took time.Duration) {
+// observeProtocol counts one answered request, and the code of its error if that is XML as in S3.
+func (r *routeMetrics) observeProtocol(ctx *fasthttp.RequestCtx, took time.Duration) {
 	r.observe(ctx.Response.StatusCode(), took)
 	if ctx.Response.StatusCode() < fasthttp.StatusBadRequest || ctx.Response.IsBodyStream() {
 		return

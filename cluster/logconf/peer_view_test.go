@@ -22,17 +22,17 @@ func ownLog() Own {
 func TestForgotten_AMemberThatConfirmedMoreThanItHasLostAPartOfItsLog(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		w    Word
+		w    PeerView
 		want string // a part of the reason; empty: nothing is lost
 	}{
-		{"nothing was confirmed", Word{Term: 4}, ""},
-		{"all that was confirmed is there", Word{Term: 4, Confirmed: 20}, ""},
-		{"one entry is missing", Word{Term: 4, Confirmed: 21},
+		{"nothing was confirmed", PeerView{Term: 4}, ""},
+		{"all that was confirmed is there", PeerView{Term: 4, Confirmed: 20}, ""},
+		{"one entry is missing", PeerView{Term: 4, Confirmed: 21},
 			"had confirmed entry 21 of term 4, and its log ends at entry 20"},
-		{"an earlier leader's entries may have been replaced", Word{Term: 3, Confirmed: 30}, ""},
-		{"a committed entry is never replaced", Word{Term: 3, Remembered: 21}, "had entry 21, which is committed"},
-		{"what it had committed is there", Word{Term: 3, Remembered: 20}, ""},
-		{"the term in which it confirmed is missing", Word{Term: 5, Confirmed: 20}, "only knows term 4"},
+		{"an earlier leader's entries may have been replaced", PeerView{Term: 3, Confirmed: 30}, ""},
+		{"a committed entry is never replaced", PeerView{Term: 3, Remembered: 21}, "had entry 21, which is committed"},
+		{"what it had committed is there", PeerView{Term: 3, Remembered: 20}, ""},
+		{"the term in which it confirmed is missing", PeerView{Term: 5, Confirmed: 20}, "only knows term 4"},
 	} {
 		if got := Forgotten(ownLog(), c.w); c.want == "" {
 			assert.Empty(t, got, c.name)

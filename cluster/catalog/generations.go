@@ -31,9 +31,9 @@ func skipReplicaGens(row *messages.ClusterRow, next uint64) {
 	row.NextReplicaGen = next
 }
 
-// Gave reports whether this log has given a replica generation to a copy. If not, the copy was made in a part of the
-// log that is lost, and the rows do not know it.
-func Gave(cluster *messages.ClusterRow, replicaGen uint64) bool {
+// IssuedGeneration reports whether this log has given a replica generation to a copy. If not, the copy was made in a
+// part of the log that is lost, and the rows do not know it.
+func IssuedGeneration(cluster *messages.ClusterRow, replicaGen uint64) bool {
 	if replicaGen >= cluster.GetNextReplicaGen() {
 		return false
 	}

@@ -5,10 +5,10 @@ import (
 	"tiercel/messages"
 )
 
-// Matters reports whether users would notice if a recovery lacked the command. Writes of the archive's own files do not
-// matter; otherwise each segment would cause another one. Neither do progress reports and state that only the running
-// cluster needs.
-func Matters(cmd *messages.Command) bool {
+// UserVisible reports whether users would notice if a recovery lacked the command. Writes of the archive's own files do
+// not matter; otherwise each segment would cause another one. Neither do progress reports and state that only the
+// running cluster needs.
+func UserVisible(cmd *messages.Command) bool {
 	switch k := cmd.GetKind().(type) {
 	case nil:
 		return false

@@ -11,7 +11,7 @@ import (
 
 // onListWorkers queues the request until the catalog has been read. An answer about one worker has its volumes, too.
 func (ms *Membership) onListWorkers(ctx *runtime.Context, m *messages.ListWorkers) {
-	if len(ms.lists) >= maxQuestions {
+	if len(ms.lists) >= maxWaitingRequests {
 		ctx.Reply(&messages.ListWorkersReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
 			model.Errorf(model.CodeOverloaded, "list workers", "%d such questions wait", len(ms.lists)))})
 		return
@@ -67,8 +67,8 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 	if lag := ms.lag[node]; lag != nil {
 		out.LagBytes, out.LagMs = lag.LagBytes, lag.LagMs
 	}
-	if heard := ms.tracker.LastHeard(node); !heard.IsZero() {
-		out.LastHeartbeatUnixMs = heard.UnixMilli()
+	if seenAt := ms.tracker.LastHeartbeat(node); !seenAt.IsZero() {
+		out.LastHeartbeatUnixMs = seenAt.UnixMilli()
 	}
 	for _, l := range beat.GetLatency() {
 		if l.Node == string(ctx.Runtime().Node()) {

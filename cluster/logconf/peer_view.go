@@ -19,8 +19,8 @@ type Own struct {
 	TermAt func(index uint64) uint64
 }
 
-// Word is a peer's view of the log. It comes with every message.
-type Word struct {
+// PeerView is a peer's view of the log. It comes with every message.
+type PeerView struct {
 	Term      uint64   // of the sender
 	Committed Position // newest entry that it knows to be committed
 	// Confirmed is the newest entry that the receiver has confirmed to the sender, which leads.
@@ -32,7 +32,7 @@ type Word struct {
 // Forgotten returns why this member must have lost a part of its log, or "". A member keeps a committed entry for ever,
 // and an entry that it has confirmed to a leader for as long as it knows no later term. So a shorter log, or an older
 // term, means that its disk has an older state than it once had.
-func Forgotten(own Own, w Word) string {
+func Forgotten(own Own, w PeerView) string {
 	switch {
 	case own.Last < w.Remembered:
 		return fmt.Sprintf("it had entry %d, which is committed, and its log ends at entry %d", w.Remembered, own.Last)

@@ -15,26 +15,26 @@ import (
 // newest change of the roster. Missed changes are fetched from other members, so that the master need not send
 // everything to everyone.
 type rosterSync struct {
-	roster     roster.Roster
-	known      uint64 // the roster has every change up to this one
-	newest     uint64 // newest change that the master has announced
-	generation uint64 // of the log that the indexes belong to
-	asking     uint64 // id of the request under way, or 0
-	askedAt    time.Time
-	inVain     int // requests in a row that brought nothing new
+	roster       roster.Roster
+	known        uint64 // the roster has every change up to this one
+	newest       uint64 // newest change that the master has announced
+	generation   uint64 // of the log that the indexes belong to
+	requestID    uint64 // id of the request under way, or 0
+	requestedAt  time.Time
+	emptyReplies int // requests in a row that brought nothing new
 }
 
 // A new change is known only to the master, so some requests go there: one in masterShare, and every request after
-// maxInVain useless ones to other members.
+// maxEmptyReplies useless ones to other members.
 const (
-	masterShare = 16
-	maxInVain   = 8
+	masterShare     = 16
+	maxEmptyReplies = 8
 )
 
-// Limits of the peers in one reply to a greeting: greetPage from the roster, and maxHearsay that have moved since.
+// Limits of the peers in one reply to a greeting: greetPage from the roster, and maxMovedPeers that have moved since.
 const (
-	greetPage  = 1000
-	maxHearsay = 100
+	greetPage     = 1000
+	maxMovedPeers = 100
 )
 
 // learn applies the roster changes in a master's announcement.
@@ -43,10 +43,10 @@ func (m *Member) learn(ctx *runtime.Context, r *messages.MasterReady) {
 		m.rosterSync = rosterSync{generation: r.EpochGeneration} // another log has other indexes
 	}
 	p := &m.rosterSync
-	m.meetAll(ctx, r.Peers)
+	m.recordPeers(ctx, r.Peers)
 	p.newest = max(p.newest, r.Roster)
 	if r.RosterAfter <= p.known && r.Roster > p.known {
-		p.known, p.inVain = r.Roster, 0
+		p.known, p.emptyReplies = r.Roster, 0
 	}
 	m.catchUp(ctx)
 }
@@ -54,31 +54,31 @@ func (m *Member) learn(ctx *runtime.Context, r *messages.MasterReady) {
 // catchUp requests missed changes of the roster, one request at a time.
 func (m *Member) catchUp(ctx *runtime.Context) {
 	p := &m.rosterSync
-	if p.known >= p.newest || p.asking != 0 && ctx.Now().Sub(p.askedAt) < m.cfg.MasterInterval {
+	if p.known >= p.newest || p.requestID != 0 && ctx.Now().Sub(p.requestedAt) < m.cfg.MasterInterval {
 		return
 	}
-	p.inVain++
+	p.emptyReplies++
 	if m.master.GetNode() == string(ctx.Runtime().Node()) {
-		p.asking, p.askedAt = 0, ctx.Now()
-		ctx.Request(ctx.Runtime().Local(m.cfg.CoordinatorPath), m.question())
+		p.requestID, p.requestedAt = 0, ctx.Now()
+		ctx.Request(ctx.Runtime().Local(m.cfg.CoordinatorPath), m.masterQuery())
 		return
 	}
-	m.askPeers(ctx, m.pickPeer(ctx))
+	m.requestRoster(ctx, m.pickPeer(ctx))
 }
 
-// askPeers requests the changes after the last known one from a node.
-func (m *Member) askPeers(ctx *runtime.Context, node string) {
+// requestRoster requests the changes after the last known one from a node.
+func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 	p := &m.rosterSync
-	p.asking, p.askedAt = ctx.Rand()|1, ctx.Now()
+	p.requestID, p.requestedAt = ctx.Rand()|1, ctx.Now()
 	g := m.greet(ctx)
-	g.Header.Request = p.asking
+	g.Header.Request = p.requestID
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.Path), g)
 }
 
 // pickPeer returns the node to request changes from: any peer, and sometimes the master.
 func (m *Member) pickPeer(ctx *runtime.Context) string {
 	master := m.master.GetNode()
-	if p := &m.rosterSync; p.inVain > maxInVain || p.inVain > 1 && ctx.Rand()%masterShare == 0 {
+	if p := &m.rosterSync; p.emptyReplies > maxEmptyReplies || p.emptyReplies > 1 && ctx.Rand()%masterShare == 0 {
 		return master
 	}
 	known := m.rosterSync.roster.All()
@@ -95,25 +95,25 @@ func (m *Member) pickPeer(ctx *runtime.Context) string {
 	return master
 }
 
-// caughtUp handles the reply to a request of askPeers, and requests more if there is more.
+// caughtUp handles the reply to a request of requestRoster, and requests more if there is more.
 func (m *Member) caughtUp(ctx *runtime.Context, r *messages.GreetReply) {
 	p := &m.rosterSync
-	if p.asking == 0 || r.Header.GetRequest() != p.asking {
+	if p.requestID == 0 || r.Header.GetRequest() != p.requestID {
 		return
 	}
 	if r.Roster <= p.known {
 		return // it has nothing new; another node is asked after the next announcement
 	}
-	p.asking, p.known, p.inVain = 0, r.Roster, 0
+	p.requestID, p.known, p.emptyReplies = 0, r.Roster, 0
 	if p.known < p.newest {
-		m.askPeers(ctx, r.Node) // it may know more
+		m.requestRoster(ctx, r.Node) // it may know more
 	}
 }
 
-// tellPeers returns a page of the changes of the roster that the greeting node has not seen, and the last change that
+// rosterPage returns a page of the changes of the roster that the greeting node has not seen, and the last change that
 // they include. It adds nodes that have moved since their address was logged: without a master the log cannot learn the
 // new address, and the voters may need to find each other through this node.
-func (m *Member) tellPeers(ctx *runtime.Context, g *messages.Greet) (peers []*messages.Peer, upTo uint64) {
+func (m *Member) rosterPage(ctx *runtime.Context, g *messages.Greet) (peers []*messages.Peer, upTo uint64) {
 	p := &m.rosterSync
 	peers, upTo = p.roster.After(g.Roster, greetPage)
 	if len(peers) < greetPage {
@@ -121,7 +121,7 @@ func (m *Member) tellPeers(ctx *runtime.Context, g *messages.Greet) (peers []*me
 	}
 	moved := slices.Sorted(maps.Keys(m.moved))
 	first := int(ctx.Rand() % uint64(max(1, len(moved)))) // rotate, in case not all fit into one reply
-	for i := range min(maxHearsay, len(moved)) {
+	for i := range min(maxMovedPeers, len(moved)) {
 		node := moved[(first+i)%len(moved)]
 		if o := m.peers[node]; o.address != "" && node != g.Node {
 			peers = append(peers, &messages.Peer{
@@ -154,7 +154,7 @@ func (m *Member) someNodes(limit int) []string {
 	return out
 }
 
-// question returns the message that asks a coordinator for its announcement.
-func (m *Member) question() *messages.MasterReady {
+// masterQuery returns the message that asks a coordinator for its announcement.
+func (m *Member) masterQuery() *messages.MasterReady {
 	return &messages.MasterReady{Roster: m.rosterSync.known}
 }

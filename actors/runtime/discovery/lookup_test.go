@@ -27,7 +27,7 @@ func TestLook_WhoseTimeIsOverAtOnceEndsInGoodOrder(t *testing.T) {
 		configs = append(configs, Config{Kind: Kubernetes, Name: "ml", API: &rest.Config{Host: cluster.address(0)}})
 	}
 	for _, cfg := range configs {
-		_, err := newFinder(t, cfg).Look(over)
+		_, err := newFinder(t, cfg).Lookup(over)
 		assert.Equal(t, model.CodeUnavailable, model.CodeOf(err), "%s: %v", cfg.Kind, err)
 	}
 }
@@ -45,16 +45,16 @@ func TestStart_WaitsForTheEndOfALook(t *testing.T) {
 		}
 	})}
 	f := newFinder(t, Config{Kind: Kubernetes, Name: "ml", API: api})
-	others, err := f.Look(t.Context())
+	others, err := f.Lookup(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, others)
 	<-begun
-	heard := &told{}
-	f.Start("127.0.0.1:7001", heard.tell)
+	received := &recorder{}
+	f.Start("127.0.0.1:7001", received.record)
 	defer f.Stop()
 	assert.Never(t, func() bool { return len(cluster.labels(0)) > 0 }, stopTime/10, stopTime/100)
 	close(release)
-	assert.Eventually(t, func() bool { return len(cluster.labels(0)) > 0 }, patience, stopTime/100)
+	assert.Eventually(t, func() bool { return len(cluster.labels(0)) > 0 }, waitTimeout, stopTime/100)
 	assert.Never(t, func() bool { return len(cluster.labels(0)) == 0 }, stopTime/10, stopTime/100)
 }
 

@@ -10,34 +10,34 @@ import (
 // have changed in other ways.
 func (c *Catalog) registered(ctx *runtime.Context) {
 	if c.membersChanged {
-		c.tellMembers(ctx)
+		c.publishLogMembers(ctx)
 		return
 	}
 	out := &messages.LogMembers{}
 	for _, node := range c.registrations {
 		if row, ok := c.cat.Worker(node); ok {
-			tell(ctx, out, node, row)
+			addLogMember(ctx, out, node, row)
 		}
 	}
 	c.registrations = c.registrations[:0]
 	if len(out.Peers) > 0 {
-		c.sendMembers(ctx, out)
+		c.sendLogMembers(ctx, out)
 	}
 }
 
-// tellMembers sends the log each node's Raft id, and gives the runtime each node's last registered address. The runtime
-// ignores an address if it knows a newer one.
-func (c *Catalog) tellMembers(ctx *runtime.Context) {
+// publishLogMembers sends the log each node's Raft id, and gives the runtime each node's last registered address. The
+// runtime ignores an address if it knows a newer one.
+func (c *Catalog) publishLogMembers(ctx *runtime.Context) {
 	c.membersChanged, c.registrations = false, c.registrations[:0]
 	out := &messages.LogMembers{}
 	nodes, rows := c.cat.Workers()
 	for i, row := range rows {
-		tell(ctx, out, nodes[i], row)
+		addLogMember(ctx, out, nodes[i], row)
 	}
-	c.sendMembers(ctx, out)
+	c.sendLogMembers(ctx, out)
 }
 
-func tell(ctx *runtime.Context, out *messages.LogMembers, node string, row *messages.WorkerRow) {
+func addLogMember(ctx *runtime.Context, out *messages.LogMembers, node string, row *messages.WorkerRow) {
 	out.Peers = append(out.Peers, &messages.Peer{
 		Node: node, Address: row.Address, Incarnation: row.Incarnation, RaftId: row.RaftId,
 	})
@@ -46,14 +46,14 @@ func tell(ctx *runtime.Context, out *messages.LogMembers, node string, row *mess
 	}
 }
 
-func (c *Catalog) sendMembers(ctx *runtime.Context, out *messages.LogMembers) {
+func (c *Catalog) sendLogMembers(ctx *runtime.Context, out *messages.LogMembers) {
 	cluster := c.cat.Cluster()
 	out.Generation, out.Fork, out.ClusterId = cluster.GetGeneration(), cluster.GetFork(), cluster.GetClusterId()
 	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), out)
 }
 
-// changesMembers reports whether a command other than RegisterWorker may change the membership.
-func changesMembers(cmd *messages.Command) bool {
+// changesLogMembers reports whether a command other than RegisterWorker may change the membership.
+func changesLogMembers(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_RemoveWorker, *messages.Command_RaiseGeneration, *messages.Command_Bootstrap:
 		return true

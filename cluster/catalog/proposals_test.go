@@ -16,7 +16,7 @@ import (
 func TestRefuseAsked_LetsOtherNodesLogOnlyWhatGatewaysAskFor(t *testing.T) {
 	allowed := map[string]bool{}
 	for name, cmd := range extremes() {
-		if catalog.RefuseAsked(cmd) == "" {
+		if catalog.RefuseProposal(cmd) == "" {
 			kind, _, _ := strings.Cut(name, " ")
 			allowed[kind] = true
 		}
@@ -29,13 +29,13 @@ func TestRefuseAsked_LetsOtherNodesLogOnlyWhatGatewaysAskFor(t *testing.T) {
 }
 
 func TestRefuseAsked_KeepsOutWhatWouldStopEveryCatalog(t *testing.T) {
-	assert.Contains(t, catalog.RefuseAsked(&messages.Command{}), "upgrade its node")
-	assert.Contains(t, catalog.RefuseAsked(nil), "upgrade its node")
-	assert.Contains(t, catalog.RefuseAsked(checkHash(9, make([]byte, 16))), "the master's own")
+	assert.Contains(t, catalog.RefuseProposal(&messages.Command{}), "upgrade its node")
+	assert.Contains(t, catalog.RefuseProposal(nil), "upgrade its node")
+	assert.Contains(t, catalog.RefuseProposal(checkHash(9, make([]byte, 16))), "the master's own")
 	newer := deleteFile("/a", nil)
 	data, err := proto.Marshal(newer)
 	assert.NoError(t, err)
 	data = append(data, 0xf8, 0x3f, 1) // field 1023
 	assert.NoError(t, proto.Unmarshal(data, newer))
-	assert.Contains(t, catalog.RefuseAsked(newer), "does not know")
+	assert.Contains(t, catalog.RefuseProposal(newer), "does not know")
 }

@@ -17,22 +17,22 @@ import (
 	"tiercel/messages"
 )
 
-// ask is a request of an operator that is answered after the next read of the catalog, so that the answer includes all
-// that was logged before.
-type ask struct {
+// operatorRequest is a request of an operator that is answered after the next read of the catalog, so that the answer
+// includes all that was logged before.
+type operatorRequest struct {
 	to    *actor.PID
 	since time.Time
 	then  func(ctx *runtime.Context, to *actor.PID) // is called after that read
 }
 
-// maxQuestions bounds the requests that wait for one read.
-const maxQuestions = 1000
+// maxWaitingRequests bounds the requests that wait for one read.
+const maxWaitingRequests = 1000
 
 // maxPlanShown bounds the moves of one answer.
 const maxPlanShown = 1000
 
-// receiveQuestion handles the requests of operators.
-func (r *Repair) receiveQuestion(ctx *runtime.Context, msg any) {
+// receiveRequest handles the requests of operators.
+func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.StartRebalance:
 		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.onStartRebalance(ctx, to, m) })
@@ -57,21 +57,21 @@ func (r *Repair) receiveQuestion(ctx *runtime.Context, msg any) {
 	}
 }
 
-// later keeps a request until the catalog has been read. Above maxQuestions it is dropped; the gateway has a time limit
-// of its own.
+// later keeps a request until the catalog has been read. Above maxWaitingRequests it is dropped; the gateway has a time
+// limit of its own.
 func (r *Repair) later(ctx *runtime.Context, then func(*runtime.Context, *actor.PID)) {
-	if len(r.asks) >= maxQuestions {
+	if len(r.operatorRequests) >= maxWaitingRequests {
 		return
 	}
-	r.asks = append(r.asks, ask{to: ctx.Sender(), since: ctx.Now(), then: then})
-	if len(r.asks) == 1 {
+	r.operatorRequests = append(r.operatorRequests, operatorRequest{to: ctx.Sender(), since: ctx.Now(), then: then})
+	if len(r.operatorRequests) == 1 {
 		r.readCatalog(ctx)
 	}
 }
 
-func (r *Repair) answerQuestions(ctx *runtime.Context) {
-	asks := r.asks
-	r.asks = nil
+func (r *Repair) answerRequests(ctx *runtime.Context) {
+	asks := r.operatorRequests
+	r.operatorRequests = nil
 	for _, a := range asks {
 		a.then(ctx, a.to)
 	}
@@ -181,13 +181,14 @@ func (r *Repair) replyJob(
 		ctx.Send(to, &messages.StartJobReply{Header: messages.ReplyHeader(h), Error: messages.FromError(err)})
 		return
 	}
-	r.asks = append(r.asks, ask{to: to, since: ctx.Now(), then: func(ctx *runtime.Context, to *actor.PID) {
-		reply := &messages.StartJobReply{Header: messages.ReplyHeader(h), Warnings: warnings}
-		if j := r.job(id); j != nil {
-			reply.Job = r.info(ctx.Now(), j)
-		}
-		ctx.SendBulk(to, reply)
-	}})
+	r.operatorRequests = append(r.operatorRequests, operatorRequest{to: to, since: ctx.Now(),
+		then: func(ctx *runtime.Context, to *actor.PID) {
+			reply := &messages.StartJobReply{Header: messages.ReplyHeader(h), Warnings: warnings}
+			if j := r.job(id); j != nil {
+				reply.Job = r.info(ctx.Now(), j)
+			}
+			ctx.SendBulk(to, reply)
+		}})
 	r.readCatalog(ctx)
 }
 
@@ -218,9 +219,10 @@ func (r *Repair) onChangeJob(ctx *runtime.Context, to *actor.PID, m *messages.Ch
 			})
 			return
 		}
-		r.asks = append(r.asks, ask{to: to, since: ctx.Now(), then: func(ctx *runtime.Context, to *actor.PID) {
-			r.onListJobs(ctx, to, &messages.ListJobs{Header: m.Header, Id: m.Id})
-		}})
+		r.operatorRequests = append(r.operatorRequests, operatorRequest{to: to, since: ctx.Now(),
+			then: func(ctx *runtime.Context, to *actor.PID) {
+				r.onListJobs(ctx, to, &messages.ListJobs{Header: m.Header, Id: m.Id})
+			}})
 		r.readCatalog(ctx)
 	})
 }

@@ -13,8 +13,8 @@ type End struct {
 	Conf       *raftpb.ConfState
 }
 
-// Standing summarizes the intact logs of a stopped cluster.
-type Standing struct {
+// Summary summarizes the intact logs of a stopped cluster.
+type Summary struct {
 	// Furthest is the index of the most up-to-date log. A takeover continues from it.
 	Furthest int
 	// Voting counts the voters among the given logs, and Voters all voters.
@@ -23,9 +23,9 @@ type Standing struct {
 	Majority bool
 }
 
-// Stand takes the voters from the most up-to-date log (by term, then index). ends must not be empty.
-func Stand(ends []End) Standing {
-	s := Standing{}
+// Summarize takes the voters from the most up-to-date log (by term, then index). ends must not be empty.
+func Summarize(ends []End) Summary {
+	s := Summary{}
 	for i, e := range ends {
 		best := ends[s.Furthest]
 		if e.Term > best.Term || e.Term == best.Term && e.Last > best.Last {

@@ -22,7 +22,7 @@ func besideTCP(t *testing.T, cfg Config) *world {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	w.dial = func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
-	go w.server.ServeBeside(ln, "other", func(ctx *fasthttp.RequestCtx) {
+	go w.server.ServeProtocol(ln, "other", func(ctx *fasthttp.RequestCtx) {
 		if string(ctx.Path()) != "/read" {
 			ctx.Error("refused", 403)
 		} else if _, err := io.Copy(io.Discard, ctx.RequestBodyStream()); err != nil {

@@ -16,8 +16,8 @@ import (
 	"tiercel/store/datadir"
 )
 
-// told is a world of members and a master that is played by the test.
-type told struct {
+// rosterRig is a world of members and a master that is played by the test.
+type rosterRig struct {
 	t       *testing.T
 	world   *sim.World
 	members map[string]*Member
@@ -26,8 +26,8 @@ type told struct {
 	roster  roster.Roster
 }
 
-func newTold(t *testing.T, members ...string) *told {
-	w := &told{
+func newRosterRig(t *testing.T, members ...string) *rosterRig {
+	w := &rosterRig{
 		t: t, world: sim.NewWorld(1, sim.Options{}), members: make(map[string]*Member),
 		nodes: make(map[string]*sim.Node),
 	}
@@ -77,7 +77,7 @@ type scripted func(ctx *runtime.Context, msg any)
 func (f scripted) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 
 // join lets the log learn of nodes.
-func (w *told) join(from, to int) {
+func (w *rosterRig) join(from, to int) {
 	for i := from; i <= to; i++ {
 		w.roster.Put(&messages.Peer{
 			Node: fmt.Sprintf("n-%05d", i), Address: fmt.Sprintf("n-%05d", i), Incarnation: 1, RaftId: uint64(i),
@@ -86,8 +86,8 @@ func (w *told) join(from, to int) {
 	}
 }
 
-// word is the master's, with what changed after an index, to some members.
-func (w *told) word(after uint64, to ...string) {
+// message is the master's, with what changed after an index, to some members.
+func (w *rosterRig) message(after uint64, to ...string) {
 	m := &messages.MasterReady{
 		Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: 1, Ready: true,
 		Cluster: &messages.ClusterRow{ClusterId: "c"}, Roster: w.roster.Newest(), RosterAfter: after,
@@ -100,9 +100,9 @@ func (w *told) word(after uint64, to ...string) {
 }
 
 // words are many of the master that say only how far the log is.
-func (w *told) words(count int, to ...string) {
+func (w *rosterRig) words(count int, to ...string) {
 	for range count {
-		w.word(w.roster.Newest(), to...)
+		w.message(w.roster.Newest(), to...)
 		w.world.Run(110 * time.Millisecond)
 	}
 }
@@ -110,7 +110,7 @@ func (w *told) words(count int, to ...string) {
 // Found by a drill: workers that hold no log were started together with the only node that
 // knew the master, before it could answer. They met each other, and asked nobody else for ever.
 func TestMember_AsksAgainWhereItWasSentWhenTheFirstGreetingWasLost(t *testing.T) {
-	w := &told{t: t, world: sim.NewWorld(1, sim.Options{}), members: make(map[string]*Member)}
+	w := &rosterRig{t: t, world: sim.NewWorld(1, sim.Options{}), members: make(map[string]*Member)}
 	spawn := func(name string, boot uint64, join ...string) {
 		cfg := Config{
 			Path: "member", NodePath: "node", GatewayPath: "gateway", WorkerPath: "worker", LogPath: "log",
@@ -143,15 +143,15 @@ func TestMember_AsksAgainWhereItWasSentWhenTheFirstGreetingWasLost(t *testing.T)
 }
 
 func TestMember_LearnsWhatItMissedFromAnotherMember(t *testing.T) {
-	w := newTold(t, "a", "b")
+	w := newRosterRig(t, "a", "b")
 	w.join(10, 10)
 	for i, name := range []string{"a", "b"} {
 		w.roster.Put(&messages.Peer{Node: name, Address: name, Incarnation: 1, ChangedAt: uint64(i + 1)})
 	}
-	w.word(0, "a", "b")
+	w.message(0, "a", "b")
 	w.world.Run(50 * time.Millisecond)
 	w.join(11, 20)
-	w.word(10, "a") // b misses it
+	w.message(10, "a") // b misses it
 	w.world.Run(50 * time.Millisecond)
 	require.EqualValues(t, 20, w.members["a"].rosterSync.known)
 	require.EqualValues(t, 10, w.members["b"].rosterSync.known)
@@ -163,9 +163,9 @@ func TestMember_LearnsWhatItMissedFromAnotherMember(t *testing.T) {
 }
 
 func TestMember_WhatNobodyElseKnowsItLearnsFromTheMasterPageByPage(t *testing.T) {
-	w := newTold(t, "a")
+	w := newRosterRig(t, "a")
 	w.join(1, 5*greetPage/2)
-	w.words(2*maxInVain, "a")
+	w.words(2*maxEmptyReplies, "a")
 	a := w.members["a"]
 	assert.EqualValues(t, w.roster.Newest(), a.rosterSync.known)
 	assert.Equal(t, 5*greetPage/2+1, len(a.peers), "and the master")
@@ -173,23 +173,23 @@ func TestMember_WhatNobodyElseKnowsItLearnsFromTheMasterPageByPage(t *testing.T)
 }
 
 func TestMember_AnotherGenerationsIndexesMeanNothing(t *testing.T) {
-	w := newTold(t, "a")
+	w := newRosterRig(t, "a")
 	w.join(1, 20)
-	w.word(0, "a")
+	w.message(0, "a")
 	w.world.Run(50 * time.Millisecond)
 	a := w.members["a"]
 	require.EqualValues(t, 20, a.rosterSync.known)
 	a.rosterSync.generation = 0 // as it would be, had the cluster been taken over since
 	w.roster = roster.Roster{}
 	w.join(1, 5)
-	w.words(2*maxInVain, "a")
+	w.words(2*maxEmptyReplies, "a")
 	assert.EqualValues(t, 5, a.rosterSync.known, "it asked for everything anew")
 }
 
 // Found by a seed: a greeting of an earlier start came late, was refused, and the answer went to
 // the process that has the address now.
 func TestMember_ARefusalOfWhoHadTheAddressBeforeIsNotForThisProcess(t *testing.T) {
-	w := newTold(t, "a")
+	w := newRosterRig(t, "a")
 	host := w.nodes["a"].Runtime().(runtime.Host)
 	refused := messages.FromError(model.Errorf(model.CodeConflict, "join", "it is a copy or an old backup"))
 	for _, boot := range []uint64{w.members["a"].cfg.Boot + 1, w.members["a"].cfg.Boot} {
@@ -206,7 +206,7 @@ func TestMember_ARefusalOfWhoHadTheAddressBeforeIsNotForThisProcess(t *testing.T
 // Found by a seed: a node that moved was started once more while its old place was asked, and was
 // then refused as a copy of itself.
 func TestMember_ANodeThatStartsAgainWhileItsOldPlaceIsAskedIsTakenIn(t *testing.T) {
-	w := newTold(t, "a")
+	w := newRosterRig(t, "a")
 	host := w.nodes["a"].Runtime().(runtime.Host)
 	greets := func(incarnation, boot uint64, address string) {
 		host.System().Root.Send(host.Local("member"), &messages.Greet{

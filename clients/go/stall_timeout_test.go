@@ -54,7 +54,7 @@ func (s *slowCluster) connect(t *testing.T, nodes int) func() error {
 	return func() error { return u.PutPart(t.Context(), 1, BytesSource([]byte("part"))) }
 }
 
-func TestPatience_OnlyTheFirstPartIsRepeatedOnASlowCluster(t *testing.T) {
+func TestStallTimeout_OnlyTheFirstPartIsRepeatedOnASlowCluster(t *testing.T) {
 	for _, nodes := range []int{2, 3, 5, 12} {
 		for repeats, delay := range []time.Duration{time.Second, 6 * time.Second, 12 * time.Second, 35 * time.Second} {
 			t.Run(fmt.Sprint(nodes, " nodes, ", delay), func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestPatience_OnlyTheFirstPartIsRepeatedOnASlowCluster(t *testing.T) {
 	}
 }
 
-func TestPatience_FailingNodesAreStillLeftSoon(t *testing.T) {
+func TestStallTimeout_FailingNodesAreStillLeftSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &slowCluster{delay: 6 * time.Second}
 		put := s.connect(t, 12)
@@ -82,11 +82,11 @@ func TestPatience_FailingNodesAreStillLeftSoon(t *testing.T) {
 		began := time.Now()
 		s.frozen = 1
 		require.NoError(t, put())
-		assert.Equal(t, firstPatience, time.Since(began), "the slow time is forgotten")
+		assert.Equal(t, firstStallTimeout, time.Since(began), "the slow time is forgotten")
 
 		began, s.cutOff = time.Now(), 6
 		require.NoError(t, put())
-		assert.Equal(t, 6*firstPatience, time.Since(began), "a node that is cut off is no sign of overload")
+		assert.Equal(t, 6*firstStallTimeout, time.Since(began), "a node that is cut off is no sign of overload")
 
 		began, s.frozen = time.Now(), 100
 		assert.Equal(t, model.CodeDeadlineExceeded, model.CodeOf(put()))

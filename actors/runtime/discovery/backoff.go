@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// patient slows down requests to a service that is down: the providers repeat a
+// backoffTransport slows down requests to a service that is down: the providers repeat a
 // failed one at once.
-type patient struct {
+type backoffTransport struct {
 	finder *Finder
 	base   http.RoundTripper
 
-	mu    sync.Mutex
-	pause time.Duration // before the next request
-	said  time.Time     // when the outage was last logged
+	mu       sync.Mutex
+	pause    time.Duration // before the next request
+	loggedAt time.Time     // when the outage was last logged
 }
 
 // Bounds of the pause, and how often its cause is logged.
 const (
-	minPause = 250 * time.Millisecond
-	maxPause = 5 * time.Second
-	sayAgain = time.Minute
+	minPause    = 250 * time.Millisecond
+	maxPause    = 5 * time.Second
+	logInterval = time.Minute
 )
 
 // RoundTrip implements http.RoundTripper.
-func (p *patient) RoundTrip(r *http.Request) (*http.Response, error) {
+func (p *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	p.mu.Lock()
 	pause := p.pause
 	p.mu.Unlock()
@@ -47,18 +47,18 @@ func (p *patient) RoundTrip(r *http.Request) (*http.Response, error) {
 	default:
 		p.finder.reached.Store(true)
 		p.mu.Lock()
-		p.pause, p.said = 0, time.Time{}
+		p.pause, p.loggedAt = 0, time.Time{}
 		p.mu.Unlock()
 	}
 	return resp, err
 }
 
-func (p *patient) failed(why string) {
+func (p *backoffTransport) failed(why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pause = min(max(2*p.pause, minPause), maxPause)
-	if now := time.Now(); now.Sub(p.said) >= sayAgain {
-		p.said = now
+	if now := time.Now(); now.Sub(p.loggedAt) >= logInterval {
+		p.loggedAt = now
 		p.finder.cfg.Log.Warn("discovery does not answer; nodes that know each other keep working, new nodes wait",
 			"why", why)
 	}

@@ -15,26 +15,26 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// trouble is a problem and its remedy.
-type trouble struct{ what, remedy string }
+// problem is a problem and its remedy.
+type problem struct{ what, remedy string }
 
-// troubleOf splits a warning of the server, which is written "what is wrong; what to do".
-func troubleOf(text string) trouble {
+// problemOf splits a warning of the server, which is written "what is wrong; what to do".
+func problemOf(text string) problem {
 	if i := strings.LastIndex(text, "; "); i >= 0 {
-		return trouble{text[:i], text[i+2:]}
+		return problem{text[:i], text[i+2:]}
 	}
-	return trouble{what: text}
+	return problem{what: text}
 }
 
-func (t trouble) print(out io.Writer) {
+func (t problem) print(out io.Writer) {
 	fmt.Fprintln(out, t.what)
 	if t.remedy != "" {
 		fmt.Fprintln(out, "  to do: "+t.remedy)
 	}
 }
 
-// printTroubles prints what is wrong with the cluster, the worst first, and an empty line after it.
-func (s *clusterStatus) printTroubles(out io.Writer) {
+// printProblems prints what is wrong with the cluster, the worst first, and an empty line after it.
+func (s *clusterStatus) printProblems(out io.Writer) {
 	all := s.Warnings
 	switch {
 	case len(all) > 0:
@@ -47,7 +47,7 @@ func (s *clusterStatus) printTroubles(out io.Writer) {
 			Command: "tiercel workers"}}
 	}
 	for i, w := range all {
-		t := troubleOf(w.Text)
+		t := problemOf(w.Text)
 		if i == 0 && s.State == "no_master" {
 			if !strings.Contains(t.what, "no master") {
 				t.what = "there is no master: " + t.what
