@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -66,11 +65,7 @@ func (c *call) listAffected() error {
 }
 
 func (c *call) readAffected() (req affectedQuery, err error) {
-	q, err := strictQuery(c.query, "state", "tenant", "limit", "cursor")
-	if err != nil {
-		return req, err
-	}
-	req = affectedQuery{tenant: q["tenant"], state: q["state"], limit: model.MaxListLimit}
+	req = affectedQuery{tenant: c.params["tenant"], state: c.params["state"]}
 	if req.tenant != "" {
 		if err := model.CheckTenant(req.tenant); err != nil {
 			return req, err
@@ -79,14 +74,10 @@ func (c *call) readAffected() (req affectedQuery, err error) {
 	if known := slices.Sorted(maps.Keys(contentStates)); req.state != "" && !slices.Contains(known, req.state) {
 		return req, badQuery("the state %q is not known%s", clip(req.state), suggest(req.state, known))
 	}
-	if text, given := q["limit"]; given {
-		limit, err := strconv.ParseUint(text, 10, 32)
-		if err != nil || limit < 1 || limit > model.MaxListLimit {
-			return req, badQuery("the limit %q must be a number from 1 to %d", clip(text), model.MaxListLimit)
-		}
-		req.limit = uint32(limit)
+	if req.limit, err = c.limit(model.MaxListLimit, model.MaxListLimit); err != nil {
+		return req, err
 	}
-	if cursor := q["cursor"]; cursor != "" {
+	if cursor := c.params["cursor"]; cursor != "" {
 		req.after, err = decodeCursor(cursor, req.tenant, "affected", req.state)
 	}
 	return req, err

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,7 +59,7 @@ func (c *call) subject() string {
 	}
 	for i, p := range params {
 		said += string("?&"[min(i, 1)])
-		if contains(auditedParameters, p.key) {
+		if slices.Contains(auditedParameters, p.key) {
 			said += p.key + "=" + withoutSecrets([]byte(clip(p.value)))
 		} else {
 			said += "…"

@@ -34,9 +34,6 @@ type backupStream struct {
 // backup answers GET /cluster/backup with the whole catalog at one log index, in the
 // form of a snapshot file, which carries its own checksums.
 func (c *call) backup() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
 	made, err := ask[*messages.PrepareBackupReply](ctx, c.s.gw, &messages.PrepareBackup{})

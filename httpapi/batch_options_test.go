@@ -91,7 +91,10 @@ func TestBatchRead_CutsRanges(t *testing.T) {
 	} {
 		assert.Equal(t, want, readTar(t, read(ranges).body), ranges)
 	}
-	for _, bad := range []string{``, `{},{}`, `null`, `{"offset":1}`, `{"offset_bytes":-1}`} {
+	for _, bad := range []string{
+		``, `{},{}`, `null`, `{"offset":1}`, `{"offset_bytes":-1}`, `{"offset_bytes":1,"offset_bytes":2}`,
+		`{"Offset_Bytes":1}`,
+	} {
 		wantError(t, read(bad), 400, "invalid_argument")
 	}
 }

@@ -1,10 +1,7 @@
 package httpapi
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
+	"cmp"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -12,29 +9,22 @@ import (
 
 // decodePaths reads {"paths":["/a",…],"ranges"?:[…]}. A path that no file can have refuses the request.
 func decodePaths(text []byte) (paths []string, ranges []api.BatchRange, err error) {
-	dec, err := decoderOf(text)
-	if err != nil {
-		return nil, nil, err
-	}
-	dec.DisallowUnknownFields()
-	for err == nil && dec.More() {
-		switch key, _ := dec.Token(); { // nil after an error
-		case key == "paths" && paths == nil:
-			paths, err = decodeList(dec, "path", "JSON string", model.CheckStoredPath)
-		case key == "ranges" && ranges == nil:
-			ranges, err = decodeList(dec, "range", `{"offset_bytes","length_bytes"?}`, checkRange)
+	_, err = decodeJSON(text, func(d decoder, key string) (_ any, err error) {
+		switch key {
+		case "paths":
+			paths, err = decodeList(d, "path", decodeListedPath)
+		case "ranges":
+			ranges, err = decodeList(d, "range", decodeRange)
 		default:
-			err = errNoPaths(dec)
+			err = errUnknownField(key, "paths", "ranges")
 		}
-	}
+		return nil, err
+	})
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, err := dec.Token(); err != nil || paths == nil {
-		return nil, nil, errNoPaths(dec)
-	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, nil, badJSON("the body goes on after its JSON object")
+	if paths == nil {
+		return nil, nil, badJSON(`the body must be {"paths":[…]}`)
 	}
 	if len(ranges) > 1 && len(ranges) != len(paths) {
 		return nil, nil, badJSON("%d ranges for %d paths; give one for each, or one for all", len(ranges), len(paths))
@@ -42,43 +32,46 @@ func decodePaths(text []byte) (paths []string, ranges []api.BatchRange, err erro
 	return paths, ranges, nil
 }
 
-func errNoPaths(dec *json.Decoder) error {
-	return badJSON("the body must be {\"paths\":[…]}; it is not near byte %d", dec.InputOffset())
-}
-
 // decodeList reads a JSON array of 1 to model.MaxBatchReadPaths values.
-func decodeList[T any](dec *json.Decoder, name, form string, check func(T) error) (list []T, err error) {
-	if t, err := dec.Token(); err != nil || t != json.Delim('[') {
-		return nil, errNoPaths(dec)
+func decodeList[T any](d decoder, name string, read func(decoder) (T, error)) (list []T, err error) {
+	if !d.opens('[') || !d.in.More() {
+		return nil, badJSON(`the field "%ss" must be a list that is not empty`, name)
 	}
-	for dec.More() {
-		var value *T
-		if err := dec.Decode(&value); err != nil || value == nil {
-			return nil, badJSON("%s %d is no %s, near byte %d", name, len(list), form, dec.InputOffset())
-		}
+	err = d.each(func() error {
 		if len(list) == model.MaxBatchReadPaths {
-			return nil, model.Errorf(model.CodeTooLarge, "read body",
+			return model.Errorf(model.CodeTooLarge, "read body",
 				"at most %d paths are read at once; ask for the rest in another request", model.MaxBatchReadPaths)
 		}
-		if err := check(*value); err != nil {
-			return nil, badJSON("%s %d (%s): %s", name, len(list), clip(fmt.Sprint(*value)), messageOf(err))
+		value, err := read(d)
+		if err != nil {
+			return badJSON("%s %d: %s", name, len(list), messageOf(err))
 		}
-		list = append(list, *value)
-	}
-	if _, err := dec.Token(); err != nil {
-		return nil, errNoPaths(dec)
-	}
-	if len(list) == 0 {
-		return nil, badJSON("the list \"%ss\" is empty", name)
-	}
-	return list, nil
+		list = append(list, value)
+		return nil
+	})
+	return list, err
 }
 
-func checkRange(r api.BatchRange) error {
-	if r.OffsetBytes < 0 || r.LengthBytes < 0 {
-		return badJSON("offset and length must not be negative")
+func decodeListedPath(d decoder) (string, error) {
+	t, err := d.token()
+	path, ok := t.(string)
+	if !ok {
+		return "", cmp.Or(err, badJSON("it must be a JSON string"))
 	}
-	return nil
+	if err := model.CheckStoredPath(path); err != nil {
+		return "", badJSON("%q: %s", clip(path), messageOf(err))
+	}
+	return path, nil
+}
+
+func decodeRange(d decoder) (api.BatchRange, error) {
+	if !d.opens('{') {
+		return api.BatchRange{}, badJSON(`it must be {"offset_bytes","length_bytes"?}`)
+	}
+	obj, err := d.fields(plainFields("offset_bytes", "length_bytes"))
+	offset, badOffset := obj.count("offset_bytes")
+	length, badLength := obj.count("length_bytes")
+	return api.BatchRange{OffsetBytes: int64(offset), LengthBytes: int64(length)}, cmp.Or(err, badOffset, badLength)
 }
 
 // cutRange returns the bytes [from, to) that a range selects of a file.

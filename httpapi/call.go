@@ -27,6 +27,8 @@ type call struct {
 	route *route
 	start time.Time
 
+	params map[string]string // the query, if the route declares its parameters
+
 	h           headers
 	who         *model.Principal // the caller; nil before authorize, and if it is not known
 	path, query []byte           // of the target, as on the wire

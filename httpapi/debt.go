@@ -77,9 +77,6 @@ func tierRow(cluster *messages.ClusterRow, tier model.Tier) *messages.TierRow {
 
 // showReplication answers GET /cluster/replication.
 func (c *call) showReplication() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	reply, err := lookUp[*messages.DescribeReplicationReply](c, &messages.DescribeReplication{})
 	if err != nil {
 		return err

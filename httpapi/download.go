@@ -36,23 +36,19 @@ func (c *call) readForm() error {
 // download answers POST /download with a file as an attachment. A browser streams the answer to a form to its disk,
 // whatever its size, and the token is in no URL.
 func (c *call) download() error {
-	query, err := strictQuery(c.query, "path", "version")
-	if err != nil {
-		return err
-	}
-	if err := model.CheckStoredPath(query["path"]); err != nil {
+	if err := model.CheckStoredPath(c.params["path"]); err != nil {
 		return err
 	}
 	tenant, err := readTenant(c.h.tenant)
 	if err != nil {
 		return err
 	}
-	if err := c.sendFile(tenant, query["path"]); err != nil {
+	if err := c.sendFile(tenant, c.params["path"]); err != nil {
 		return err
 	}
 	h := &c.ctx.Response.Header
 	h.SetContentType("application/octet-stream")
-	name := path.Base(query["path"])
+	name := path.Base(c.params["path"])
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
 	h.SetBytesK(headerPolicy, "sandbox allow-downloads")
 	h.Set("Cache-Control", "no-store")

@@ -12,7 +12,7 @@ const defaultEventsLimit = 100
 
 // listEvents answers GET /cluster/events.
 func (c *call) listEvents() error {
-	q, err := readEventQuery(c.query)
+	q, err := c.readEventQuery()
 	if err != nil {
 		return err
 	}
@@ -40,25 +40,15 @@ func (c *call) listEvents() error {
 	return c.answerValue(a)
 }
 
-func readEventQuery(raw []byte) (*messages.EventQuery, error) {
-	values, err := strictQuery(raw, "after", "limit")
-	if err != nil {
-		return nil, err
-	}
-	q := &messages.EventQuery{Limit: defaultEventsLimit}
-	if text, given := values["after"]; given {
+func (c *call) readEventQuery() (q *messages.EventQuery, err error) {
+	q = &messages.EventQuery{}
+	if text, given := c.params["after"]; given {
 		after, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
 			return nil, badQuery("after takes the id of an event, or 0, not %q", clip(text))
 		}
 		q.After = &after
 	}
-	if text, given := values["limit"]; given {
-		limit, err := strconv.ParseUint(text, 10, 32)
-		if err != nil || limit < 1 || limit > events.MaxPage {
-			return nil, badQuery("limit takes a number from 1 to %d, not %q", events.MaxPage, clip(text))
-		}
-		q.Limit = uint32(limit)
-	}
-	return q, nil
+	q.Limit, err = c.limit(defaultEventsLimit, events.MaxPage)
+	return q, err
 }

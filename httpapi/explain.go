@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"tiercel/cluster/model"
@@ -17,20 +18,16 @@ type explainRequest struct {
 }
 
 func (c *call) readExplain() (r explainRequest, err error) {
-	query, err := strictQuery(c.query, "path", "size", "tier", "from")
-	if err != nil {
-		return r, err
-	}
 	if r.tenant, err = readTenant(c.h.tenant); err != nil {
 		return r, err
 	}
-	r.path, r.from = query["path"], query["from"]
-	tier, known := model.ParseTier(query["tier"])
+	r.path, r.from = c.params["path"], c.params["from"]
+	tier, known := model.ParseTier(c.params["tier"])
 	switch r.tier = tier; {
 	case known:
-	case query["tier"] != "":
+	case c.params["tier"] != "":
 		return r, badQuery("the tier must be 1 (critical), 2 (important) or 3 (rebuildable), not %q",
-			clip(query["tier"]))
+			clip(c.params["tier"]))
 	case r.path == "":
 		return r, badQuery("give a path, a tier, or both")
 	}
@@ -39,7 +36,7 @@ func (c *call) readExplain() (r explainRequest, err error) {
 			return r, badQuery("the query parameter \"path\": %s", messageOf(err))
 		}
 	}
-	if size := query["size"]; size != "" {
+	if size := c.params["size"]; size != "" {
 		if r.size, err = strconv.ParseUint(size, 10, 64); err != nil || r.size > model.MaxContentBytes {
 			return r, badQuery("the size must be a number of bytes up to %d, not %q",
 				int64(model.MaxContentBytes), clip(size))
@@ -174,7 +171,7 @@ func (c *call) whereIs(
 		a.VolumeIDs = append(a.VolumeIDs, v.Id)
 		a.Volumes = append(a.Volumes, newPlacedVolume(v))
 		for _, m := range v.Members {
-			if !contains(a.Members, m.Node) {
+			if !slices.Contains(a.Members, m.Node) {
 				a.Members = append(a.Members, m.Node)
 			}
 		}

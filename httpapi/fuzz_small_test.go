@@ -55,7 +55,11 @@ func FuzzExplainQuery(f *testing.F) {
 		f.Add([]byte(s), "acme")
 	}
 	f.Fuzz(func(t *testing.T, query []byte, tenant string) {
-		c := &call{query: query}
+		params, err := strictQuery(query, "path", "size", "tier", "from")
+		if refused(t, err) {
+			return
+		}
+		c := &call{params: params}
 		if tenant != "" {
 			c.h.tenant = []byte(tenant)
 		}
@@ -83,7 +87,11 @@ func FuzzListQuery(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, query []byte) {
-		c := &call{query: query}
+		params, err := strictQuery(query, "prefix", "delimiter", "limit", "cursor")
+		if refused(t, err) {
+			return
+		}
+		c := &call{params: params}
 		req, err := c.readList()
 		if refused(t, err) {
 			return

@@ -13,11 +13,7 @@ import (
 
 // showHistory answers GET /cluster/history.
 func (c *call) showHistory() error {
-	values, err := strictQuery(c.query, "range")
-	if err != nil {
-		return err
-	}
-	name, given := values["range"]
+	name, given := c.params["range"]
 	if given && name != "hour" && name != "day" {
 		return badQuery("range takes hour or day, not %q", clip(name))
 	}

@@ -97,15 +97,11 @@ func newJobs(jobs []*messages.JobInfo, wanted func(*messages.JobRow) bool) []api
 
 // listJobs answers GET /cluster/jobs?kind=&state=.
 func (c *call) listJobs() error {
-	query, err := strictQuery(c.query, "kind", "state")
+	kind, err := enumOf("kind", c.params["kind"], messages.JobKind_value, messages.JobKind_name)
 	if err != nil {
 		return err
 	}
-	kind, err := enumOf("kind", query["kind"], messages.JobKind_value, messages.JobKind_name)
-	if err != nil {
-		return err
-	}
-	state, err := enumOf("state", query["state"], messages.JobState_value, messages.JobState_name)
+	state, err := enumOf("state", c.params["state"], messages.JobState_value, messages.JobState_name)
 	if err != nil {
 		return err
 	}
@@ -162,9 +158,6 @@ func (c *call) showJob() error {
 	if err != nil {
 		return err
 	}
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	reply, unchecked, err := c.jobs(id, 0)
 	return c.answerOneJob(id, reply, unchecked, err)
 }
@@ -181,9 +174,6 @@ func (c *call) cancelJob() error { return c.changeJob(messages.JobState_CANCELLE
 func (c *call) changeJob(to messages.JobState) error {
 	id, err := c.jobID()
 	if err != nil {
-		return err
-	}
-	if _, err := strictQuery(c.query); err != nil {
 		return err
 	}
 	reply, err := operate[*messages.ListJobsReply](c, &messages.ChangeJob{Id: id, To: to})

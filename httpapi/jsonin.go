@@ -5,8 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
-	"unicode/utf8"
 
 	"tiercel/cluster/model"
 )
@@ -14,91 +15,10 @@ import (
 // maxJSONBytes bounds a JSON request body.
 const maxJSONBytes = 64 << 10
 
-// object is a decoded JSON request body: a flat object of strings, numbers
-// and booleans.
+// object is a decoded JSON object. Its values are strings, json.Number, booleans, nil, objects and []any.
 type object map[string]any
 
-// decodeObject reads a JSON object and nothing after it. It refuses unknown fields (suggesting the nearest known one),
-// duplicates, nested values and invalid Unicode, which a decoder would silently replace.
-func decodeObject(body []byte, known ...string) (object, error) {
-	dec, err := decoderOf(body)
-	if err != nil {
-		return nil, err
-	}
-	obj := make(object, len(known))
-	for dec.More() {
-		t, err := dec.Token()
-		key, isKey := t.(string)
-		if err != nil || !isKey {
-			return nil, badJSON("the body is not valid JSON near byte %d", dec.InputOffset())
-		}
-		if !contains(known, key) {
-			return nil, badJSON("unknown field %q%s", clip(key), suggest(key, known))
-		}
-		if _, twice := obj[key]; twice {
-			return nil, badJSON("the field %q is given twice", key)
-		}
-		value, err := dec.Token()
-		if err != nil {
-			return nil, badJSON("the body is not valid JSON near byte %d", dec.InputOffset())
-		}
-		if _, nested := value.(json.Delim); nested {
-			return nil, badJSON("the field %q must be a plain value", key)
-		}
-		obj[key] = value
-	}
-	if _, err := dec.Token(); err != nil {
-		return nil, badJSON("the body is not valid JSON near byte %d", dec.InputOffset())
-	}
-	if _, err := dec.Token(); err != io.EOF {
-		return nil, badJSON("the body goes on after its JSON object")
-	}
-	return obj, nil
-}
-
-// decoderOf returns a decoder for the text of one JSON object, of which it has read the opening brace.
-func decoderOf(body []byte) (*json.Decoder, error) {
-	if !utf8.Valid(body) || loneSurrogate(body) {
-		return nil, badJSON("the body is not valid UTF-8 JSON")
-	}
-	dec := json.NewDecoder(bytes.NewReader(body))
-	dec.UseNumber()
-	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
-		return nil, badJSON("the body must be one JSON object")
-	}
-	return dec, nil
-}
-
-// loneSurrogate reports whether JSON text escapes half a UTF-16 pair.
-func loneSurrogate(s []byte) bool {
-	for i := 0; i+1 < len(s); i++ {
-		if s[i] != '\\' {
-			continue
-		}
-		if s[i+1] != 'u' {
-			i++
-			continue
-		}
-		unit, ok := utf16Escape(s[i:])
-		if i += 5; !ok || unit < 0xd800 || unit > 0xdfff {
-			continue
-		}
-		if low, ok := utf16Escape(s[min(i+1, len(s)):]); unit > 0xdbff || !ok || low < 0xdc00 || low > 0xdfff {
-			return true
-		}
-		i += 6
-	}
-	return false
-}
-
-// utf16Escape reads \uXXXX at the start of s.
-func utf16Escape(s []byte) (uint64, bool) {
-	if len(s) < 6 || s[0] != '\\' || s[1] != 'u' {
-		return 0, false
-	}
-	unit, err := strconv.ParseUint(string(s[2:6]), 16, 16)
-	return unit, err == nil
-}
+func (o object) keys() []string { return slices.Sorted(maps.Keys(o)) }
 
 // text returns a string field; absent or null is "".
 func (o object) text(key string) (string, error) {
@@ -205,13 +125,9 @@ func (c *call) readOptionalObject(known ...string) (object, error) {
 	return decodeObject(text, known...)
 }
 
-// readJSON reads a body that should be JSON. The query may have only the given parameters.
-func (c *call) readJSON(parameters ...string) ([]byte, error) {
-	err := c.expectJSON()
-	if err == nil {
-		_, err = strictQuery(c.query, parameters...) // fields of the body are not accepted in the query
-	}
-	if err != nil {
+// readJSON reads a body that should be JSON.
+func (c *call) readJSON() ([]byte, error) {
+	if err := c.expectJSON(); err != nil {
 		return nil, err
 	}
 	size, err := c.bodySize()

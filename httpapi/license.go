@@ -62,9 +62,6 @@ func timeOf(unixMs int64) *api.Timestamp {
 
 // showLicense answers GET /license.
 func (c *call) showLicense() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
 	info, err := c.s.gw.License(ctx)
@@ -77,9 +74,6 @@ func (c *call) showLicense() error {
 // installLicense answers PUT /license: the signed text, as it is in its file; 200 with
 // what is in force then.
 func (c *call) installLicense() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	text, err := c.readJSON() // a small text; it need not be JSON
 	if err != nil {
 		return err

@@ -31,9 +31,6 @@ type linkExchange struct {
 
 // serveLinkCall answers POST /cluster/link-calls.
 func (c *call) serveLinkCall() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	if c.s.cfg.Links == nil {
 		return noRoute(c)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -17,9 +16,9 @@ func (r linkRequest) files(ctx context.Context) error {
 	if !slices.Contains([]string{"held", "conflict", "held,conflict", "conflict,held"}, states) {
 		return badQuery("the state %q must be held, conflict, or both with a comma between", clip(states))
 	}
-	limit, err := strconv.ParseInt(cmp.Or(r.params["limit"], strconv.Itoa(model.MaxListLimit)), 10, 32)
-	if err != nil || limit < 1 || limit > model.MaxListLimit {
-		return badQuery("the limit %q must be a number from 1 to %d", clip(r.params["limit"]), model.MaxListLimit)
+	limit, err := r.limit(model.MaxListLimit, model.MaxListLimit)
+	if err != nil {
+		return err
 	}
 	place := "held:"
 	if cursor := r.params["cursor"]; cursor != "" {

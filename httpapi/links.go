@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -33,19 +32,15 @@ type Links interface {
 // linkRequest is an operator's request about links.
 type linkRequest struct {
 	*call
-	links  Links
-	name   string // empty if the route has none
-	params map[string]string
+	links Links
+	name  string // empty if the route has none
 }
 
-// onLinks makes the handler of a route that takes the known query parameters.
-func onLinks(serve func(linkRequest, context.Context) error, known ...string) func(*call) error {
+// onLinks makes the handler of a route about links.
+func onLinks(serve func(linkRequest, context.Context) error) func(*call) error {
 	return func(c *call) error {
-		params, err := strictQuery(c.query, known...)
 		name, named := c.ctx.UserValue("name").(string)
 		switch {
-		case err != nil:
-			return err
 		case c.s.cfg.Links == nil:
 			return noRoute(c)
 		case named && model.CheckTenant(name) != nil:
@@ -53,7 +48,7 @@ func onLinks(serve func(linkRequest, context.Context) error, known ...string) fu
 		}
 		ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 		defer cancel()
-		return asLinkConfigError(serve(linkRequest{c, c.s.cfg.Links, name, params}, ctx))
+		return asLinkConfigError(serve(linkRequest{c, c.s.cfg.Links, name}, ctx))
 	}
 }
 
@@ -95,20 +90,18 @@ func (r linkRequest) show(ctx context.Context) error { return r.answer(r.links.S
 
 // readLink reads a body with the known fields of a link. given has the fields as they were sent.
 func (r linkRequest) readLink(known ...string) (row *messages.LinkRow, given object, err error) {
-	text, err := r.readJSON("dry_run")
+	text, err := r.readJSON()
 	if err != nil {
 		return nil, nil, err
 	}
-	fields, err := decodeTree(text)
-	if err != nil {
+	if given, err = decodeTree(text); err != nil {
 		return nil, nil, err
 	}
-	for _, key := range slices.Sorted(maps.Keys(fields)) {
-		if !contains(known, key) {
-			return nil, nil, badJSON("unknown field %q%s", clip(key), suggest(key, known))
+	for _, key := range given.keys() {
+		if !slices.Contains(known, key) {
+			return nil, nil, errUnknownField(key, known...)
 		}
 	}
-	given = object(fields)
 	name, badName := given.text("name")
 	tenant, badTenant := given.text("tenant")
 	prefixes, badPrefixes := given.texts("prefixes")

@@ -1,8 +1,6 @@
 package httpapi
 
 import (
-	"strconv"
-
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
@@ -38,20 +36,16 @@ func (c *call) listPage(req *messages.List) (*messages.ListReply, error) {
 
 // readList returns the request for the page of files that the query asks for.
 func (c *call) readList() (*messages.List, error) {
-	q, err := strictQuery(c.query, "prefix", "delimiter", "limit", "cursor")
-	if err != nil {
-		return nil, err
-	}
-	req, err := c.firstPage(q)
-	if err == nil && q["cursor"] != "" {
-		req.After, err = decodeCursor(q["cursor"], req.Tenant, req.Prefix, req.Delimiter)
+	req, err := c.firstPage()
+	if err == nil && c.params["cursor"] != "" {
+		req.After, err = decodeCursor(c.params["cursor"], req.Tenant, req.Prefix, req.Delimiter)
 	}
 	return req, err
 }
 
 // firstPage returns the request for the first page of any listing.
-func (c *call) firstPage(q map[string]string) (req *messages.List, err error) {
-	req = &messages.List{Prefix: q["prefix"], Delimiter: q["delimiter"], Limit: model.MaxListLimit}
+func (c *call) firstPage() (req *messages.List, err error) {
+	req = &messages.List{Prefix: c.params["prefix"], Delimiter: c.params["delimiter"]}
 	if req.Tenant, err = readTenant(c.h.tenant); err != nil {
 		return nil, err
 	}
@@ -61,15 +55,8 @@ func (c *call) firstPage(q map[string]string) (req *messages.List, err error) {
 	if err := checkDelimiter(req.Delimiter); err != nil {
 		return nil, err
 	}
-	if text, given := q["limit"]; given {
-		limit, err := strconv.ParseUint(text, 10, 32)
-		if err != nil || limit < 1 || limit > model.MaxListLimit {
-			return nil, model.Errorf(model.CodeInvalidArgument, "list",
-				"the limit %q must be a number from 1 to %d", clip(text), model.MaxListLimit)
-		}
-		req.Limit = uint32(limit)
-	}
-	return req, nil
+	req.Limit, err = c.limit(model.MaxListLimit, model.MaxListLimit)
+	return req, err
 }
 
 // appendList appends a page in the form of docs/api.md: files, prefixes, next_cursor

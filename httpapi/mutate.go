@@ -6,14 +6,11 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 )
 
 // deleteFile answers DELETE /files/{path}: 204.
 func (c *call) deleteFile() error {
-	q, err := strictQuery(c.query, "version")
-	if err != nil {
-		return err
-	}
 	tenant, path, err := c.filePath(model.CheckStoredPath)
 	if err != nil {
 		return err
@@ -24,7 +21,7 @@ func (c *call) deleteFile() error {
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	if version, given := q["version"]; given {
+	if version, given := c.params["version"]; given {
 		return c.deleteVersion(ctx, tenant, path, version)
 	}
 	if err := cond.resolveDate(ctx, c.s.gw, tenant, path); err != nil {
@@ -83,17 +80,9 @@ func (c *call) moveFile() error {
 	if err != nil {
 		return err
 	}
-	b := append(c.scratch[:0], `{"from":`...)
-	b = appendJSONString(b, r.from)
-	b = append(b, `,"path":`...)
-	b = appendJSONString(b, r.to)
-	b = append(b, `,"version":`...)
-	b = appendJSONUint(b, result.GetVersion())
-	b = append(b, `,"modified_at":`...)
-	b = appendJSONTime(b, result.GetModifiedUnixMs())
-	c.scratch = append(b, "}\n"...)
-	c.answerJSON(fasthttp.StatusOK)
-	return nil
+	return c.answerValue(api.Moved{
+		From: r.from, Path: r.to, Version: result.GetVersion(), ModifiedAt: moment(result.GetModifiedUnixMs()),
+	})
 }
 
 // copyFile answers POST /copy: 201 or 200 with the receipt of the copy.
@@ -126,31 +115,15 @@ func (c *call) retierFiles() error {
 	if err != nil {
 		return err
 	}
-	b := append(c.scratch[:0], `{"moved":`...)
-	b = appendJSONUint(b, uint64(result.Moved))
-	b = append(b, `,"unchanged":`...)
-	b = appendJSONUint(b, uint64(result.Unchanged))
-	b = append(b, `,"moved_bytes":`...)
-	b = appendJSONUint(b, uint64(result.Bytes))
-	b = append(b, `,"failed":[`...)
-	for i, f := range result.Failed {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		e := clientError(f.Err)
-		b = append(b, `{"path":`...)
-		b = appendJSONString(b, f.Path)
-		b = append(b, `,"code":`...)
-		b = appendJSONString(b, string(e.Code))
-		b = append(b, `,"message":`...)
-		b = appendJSONString(b, e.Message)
-		b = append(b, '}')
+	out := api.Retiered{
+		Moved: int64(result.Moved), Unchanged: int64(result.Unchanged), MovedBytes: result.Bytes,
+		Failed: []api.RetierFailure{}, Next: result.Next,
 	}
-	b = append(b, `],"next":`...)
-	b = appendJSONString(b, result.Next)
-	c.scratch = append(b, "}\n"...)
-	c.answerJSON(fasthttp.StatusOK)
-	return nil
+	for _, f := range result.Failed {
+		e := clientError(f.Err)
+		out.Failed = append(out.Failed, api.RetierFailure{Path: f.Path, Code: string(e.Code), Message: e.Message})
+	}
+	return c.answerValue(out)
 }
 
 func (c *call) readRetier() (*model.RetierRequest, error) {
@@ -177,24 +150,18 @@ func (c *call) readRetier() (*model.RetierRequest, error) {
 		req.Path, err = obj.path("path", model.CheckStoredPath)
 		return req, err
 	}
+	if req.Prefix, err = obj.text("prefix"); err != nil {
+		return nil, err
+	}
 	if req.After, err = obj.text("after"); err != nil {
 		return nil, err
 	}
-	if req.After != "" && !strings.HasPrefix(req.After, prefixOf(obj)) {
+	if req.After != "" && !strings.HasPrefix(req.After, req.Prefix) {
 		return nil,
 			badJSON("the field \"after\" does not begin with \"prefix\"; it is the \"next\" of the answer before")
-	}
-	if req.Prefix, err = obj.text("prefix"); err != nil {
-		return nil, err
 	}
 	if req.Prefix == "" {
 		return nil, badJSON("the field \"prefix\" is empty; write \"/\" for all files")
 	}
 	return req, model.CheckPrefix(req.Prefix)
-}
-
-// prefixOf is the prefix of a request, "" when it is none.
-func prefixOf(obj object) string {
-	prefix, _ := obj["prefix"].(string)
-	return prefix
 }

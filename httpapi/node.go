@@ -64,9 +64,6 @@ func (c *call) answerProbe(state string, ok bool, reason string) error {
 
 // initCluster answers POST /cluster/init.
 func (c *call) initCluster() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	if c.s.cfg.Node == nil {
 		return noRoute(c)
 	}

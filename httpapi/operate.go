@@ -35,9 +35,6 @@ func (c *call) startRebalance() error {
 // listRebalances answers GET /cluster/rebalance: the one under way, and all that are
 // remembered, the newest first.
 func (c *call) listRebalances() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	reply, _, err := c.jobs(0, messages.JobKind_REBALANCE)
 	if err != nil {
 		return err
@@ -62,9 +59,6 @@ func (c *call) startDrain() error {
 	if err != nil {
 		return err
 	}
-	if _, err := strictQuery(c.query, "dry_run"); err != nil {
-		return err
-	}
 	dryRun, err := hasFlag(c.query, "dry_run")
 	if err != nil {
 		return err
@@ -81,9 +75,6 @@ func (c *call) startDrain() error {
 func (c *call) cancelDrain() error {
 	id, err := c.workerID()
 	if err != nil {
-		return err
-	}
-	if _, err := strictQuery(c.query); err != nil {
 		return err
 	}
 	reply, err := operate[*messages.StartJobReply](c, &messages.DrainWorker{Node: id, Cancel: true})

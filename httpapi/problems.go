@@ -3,7 +3,6 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -55,11 +54,6 @@ func (p *problems) err(op string) error {
 	return e
 }
 
-// tree is a decoded JSON object: strings, json.Number, bools, nil, trees and lists.
-type tree map[string]any
-
-func (t tree) keys() []string { return slices.Sorted(maps.Keys(t)) }
-
 // whole reads a number from least to most; null is 0, the default.
 func (p *problems) whole(key string, value any, least, most uint64) uint64 {
 	if value == nil {
@@ -102,7 +96,7 @@ func (p *problems) oneOf(key string, value any, words []string) string {
 	if value == nil {
 		return ""
 	}
-	if v, ok := value.(string); ok && contains(words, v) {
+	if v, ok := value.(string); ok && slices.Contains(words, v) {
 		return v
 	}
 	p.add(key, "must be one of %s, not %s", strings.Join(words, ", "), shown(value))
@@ -126,7 +120,7 @@ func (p *problems) patterns(key string, value any, check func(string) string) []
 			p.add(key, "%q: %s", clip(text), wrong)
 			continue
 		}
-		if contains(out, text) {
+		if slices.Contains(out, text) {
 			p.add(key, "%q is given twice", clip(text))
 			continue
 		}
@@ -138,7 +132,7 @@ func (p *problems) patterns(key string, value any, check func(string) string) []
 // shown formats a value for an error message.
 func shown(value any) string {
 	switch v := value.(type) {
-	case tree:
+	case object:
 		return "an object"
 	case []any:
 		return "a list"

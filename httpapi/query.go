@@ -2,6 +2,9 @@ package httpapi
 
 import (
 	"bytes"
+	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -32,22 +35,8 @@ func parseQuery(raw []byte) ([]parameter, error) {
 }
 
 func decodeParameter(raw []byte) (string, bool) {
-	out := make([]byte, 0, len(raw))
-	for i := 0; i < len(raw); i++ {
-		b := raw[i]
-		switch b {
-		case '+':
-			b = ' '
-		case '%':
-			var ok bool
-			if b, ok = unescape(raw[i:]); !ok {
-				return "", false
-			}
-			i += 2
-		}
-		out = append(out, b)
-	}
-	return string(out), utf8.Valid(out)
+	text, err := url.QueryUnescape(string(raw))
+	return text, err == nil && utf8.ValidString(text)
 }
 
 // strictQuery decodes a raw query. It refuses duplicate keys, and unknown keys with a suggestion.
@@ -58,7 +47,7 @@ func strictQuery(raw []byte, known ...string) (map[string]string, error) {
 	}
 	values := make(map[string]string, len(params))
 	for _, p := range params {
-		if !contains(known, p.key) {
+		if !slices.Contains(known, p.key) {
 			return nil, badQuery("unknown query parameter %q%s", clip(p.key), suggest(p.key, known))
 		}
 		if _, twice := values[p.key]; twice {
@@ -67,6 +56,19 @@ func strictQuery(raw []byte, known ...string) (map[string]string, error) {
 		values[p.key] = p.value
 	}
 	return values, nil
+}
+
+// limit returns the query parameter "limit", from 1 to most, or usual if it is absent.
+func (c *call) limit(usual, most uint32) (uint32, error) {
+	text, given := c.params["limit"]
+	if !given {
+		return usual, nil
+	}
+	limit, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || limit < 1 || limit > uint64(most) {
+		return 0, badQuery("the limit %q must be a number from 1 to %d", clip(text), most)
+	}
+	return uint32(limit), nil
 }
 
 // hasFlag reports whether a query sets a parameter that needs no value:
@@ -139,15 +141,6 @@ func editDistance(a, b string) int {
 		}
 	}
 	return row[len(b)]
-}
-
-func contains(list []string, s string) bool {
-	for _, k := range list {
-		if k == s {
-			return true
-		}
-	}
-	return false
 }
 
 // clip shortens client input so that a message can quote it.

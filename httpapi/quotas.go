@@ -25,12 +25,8 @@ const maxQuotasLimit = 1000
 
 // listQuotas answers GET /quotas: every tenant that has files or a limit, a page at a
 // time, by name; ?tenant= only that one. A token of a tenant is shown that tenant.
-func (c *call) listQuotas() error {
-	q, err := strictQuery(c.query, "tenant", "limit", "cursor")
-	if err != nil {
-		return err
-	}
-	tenant := q["tenant"]
+func (c *call) listQuotas() (err error) {
+	tenant := c.params["tenant"]
 	if tenant != "" {
 		if err := model.CheckTenant(tenant); err != nil {
 			return err
@@ -41,20 +37,18 @@ func (c *call) listQuotas() error {
 			return c.refuse(err, "not_found")
 		}
 	}
-	limit := uint64(maxQuotasLimit)
-	if text, given := q["limit"]; given {
-		if limit, err = strconv.ParseUint(text, 10, 32); err != nil || limit < 1 || limit > maxQuotasLimit {
-			return badQuery("the limit %q must be a number from 1 to %d", clip(text), maxQuotasLimit)
-		}
+	limit, err := c.limit(maxQuotasLimit, maxQuotasLimit)
+	if err != nil {
+		return err
 	}
 	after := ""
-	if cursor := q["cursor"]; cursor != "" {
+	if cursor := c.params["cursor"]; cursor != "" {
 		if after, err = decodeCursor(cursor, "", "quotas", ""); err != nil {
 			return err
 		}
 	}
 	reply, err := lookUp[*messages.ListQuotasReply](c, &messages.ListQuotas{
-		Tenant: tenant, After: after, Limit: uint32(limit),
+		Tenant: tenant, After: after, Limit: limit,
 	})
 	if err != nil {
 		return err
@@ -71,9 +65,6 @@ func (c *call) listQuotas() error {
 
 // changeQuota answers POST /quotas: 200 with the tenant's limit and usage.
 func (c *call) changeQuota() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	obj, err := c.readObject("tenant", "limit_bytes")
 	if err != nil {
 		return err
@@ -125,9 +116,6 @@ func decodeQuota(obj object) (tenant string, limit *int64, err error) {
 
 // verifyQuotas answers POST /quotas/verify.
 func (c *call) verifyQuotas() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	if _, err := c.readOptionalObject(); err != nil {
 		return err
 	}

@@ -119,12 +119,7 @@ func parseOffset(s []byte) (int64, bool) {
 // request makes us send a byte twice.
 func coalesce(spans []span) []span {
 	sorted := slices.Clone(spans)
-	slices.SortFunc(sorted, func(a, b span) int {
-		if a.from != b.from {
-			return cmp.Compare(a.from, b.from)
-		}
-		return cmp.Compare(a.to, b.to)
-	})
+	slices.SortFunc(sorted, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	overlap := false
 	for i := 1; i < len(sorted); i++ {
 		overlap = overlap || sorted[i].from < sorted[i-1].to

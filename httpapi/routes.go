@@ -34,60 +34,64 @@ type declaration struct {
 
 // storageRoutes lists the routes below basePath. The OpenAPI document says the same, and a test compares the two. The
 // router wants /files before /files/{path:*}.
+//
+// A path ends with the query parameters that the route takes. The handler finds them in call.params; all others are
+// refused. With "?*" the handler reads the query itself.
 func storageRoutes() []declaration {
 	json := (*call).expectJSON
 	return []declaration{
-		{"GET", "/files", needRead, (*call).listFiles, nil},
-		{"PUT", "/files/{path:*}", needWrite, (*call).putFile, (*call).expectPut},
-		{"GET", "/files/{path:*}", needRead, (*call).getFile, nil},
-		{"HEAD", "/files/{path:*}", needRead, (*call).getFile, nil},
-		{"DELETE", "/files/{path:*}", needWrite, (*call).deleteFile, nil},
+		{"GET", "/files?prefix&delimiter&limit&cursor", needRead, (*call).listFiles, nil},
+		{"PUT", "/files/{path:*}?*", needWrite, (*call).putFile, (*call).expectPut},
+		{"GET", "/files/{path:*}?*", needRead, (*call).getFile, nil},
+		{"HEAD", "/files/{path:*}?*", needRead, (*call).getFile, nil},
+		{"DELETE", "/files/{path:*}?version", needWrite, (*call).deleteFile, nil},
 		{"POST", "/move", needWrite, (*call).moveFile, json},
-		{"POST", "/download", needForm, (*call).download, nil}, // POST for its form; it changes nothing
+		{"POST", "/download?path&version", needForm, (*call).download, nil}, // POST for its form; it changes nothing
 		{"POST", "/copy", needWrite, (*call).copyFile, json},
 		{"POST", "/retier", needWrite, (*call).retierFiles, json},
-		{"GET", "/versions", needRead, (*call).listVersions, nil},
+		{"GET", "/versions?path&prefix&delimiter&at&limit&cursor", needRead, (*call).listVersions, nil},
 		{"POST", "/rollback", needWrite, (*call).rollBack, json},
 		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
 		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
-		{"POST", "/uploads", needWrite, (*call).beginUpload, nil},
-		{"GET", "/uploads", needRead, (*call).listUploads, nil},
+		{"POST", "/uploads?path", needWrite, (*call).beginUpload, nil},
+		{"GET", "/uploads?cursor", needRead, (*call).listUploads, nil},
 		{"GET", "/uploads/{id}", needRead, (*call).showUpload, nil},
-		{"PUT", "/uploads/{id}", needWrite, (*call).putPart, (*call).expectPart},
+		{"PUT", "/uploads/{id}?part", needWrite, (*call).putPart, (*call).expectPart},
 		{"DELETE", "/uploads/{id}", needWrite, (*call).abortUpload, nil},
 		{"POST", "/uploads/{id}/complete", needWrite, (*call).completeUpload, json},
-		{"POST", "/batch/stat", needRead, (*call).statFiles, nil},
-		{"POST", "/batch", needWrite, (*call).postBatch, (*call).expectBatch},
-		{"POST", "/batch/read", needRead, (*call).readFiles, nil}, // POST for its list of paths; it changes nothing
+		{"POST", "/batch/stat?*", needRead, (*call).statFiles, nil},
+		{"POST", "/batch?*", needWrite, (*call).postBatch, (*call).expectBatch},
+		{"POST", "/batch/read?*", needRead, (*call).readFiles, nil}, // POST for its list of paths; it changes nothing
 		{"GET", "/cluster/status", needWatch, (*call).clusterStatus, nil},
-		{"GET", "/cluster/events", needWatch, (*call).listEvents, nil},
-		{"GET", "/cluster/history", needWatch, (*call).showHistory, nil},
+		{"GET", "/cluster/events?after&limit", needWatch, (*call).listEvents, nil},
+		{"GET", "/cluster/history?range", needWatch, (*call).showHistory, nil},
 		{"GET", "/cluster/workers", needWatch, (*call).listWorkers, nil},
 		{"GET", "/cluster/workers/{id}", needWatch, (*call).showWorker, nil},
-		{"DELETE", "/cluster/workers/{id}", needManage, (*call).removeWorker, nil},
+		{"DELETE", "/cluster/workers/{id}?force", needManage, (*call).removeWorker, nil},
 		{"GET", "/cluster/master", needWatch, (*call).showMaster, nil},
 		{"POST", "/cluster/master/promote", needManage, (*call).promote, json},
 		{"POST", "/cluster/init", needManage, (*call).initCluster, nil},
 		{"POST", "/cluster/storm-brake/release", needManage, (*call).releaseBrake, nil},
-		{"POST", "/cluster/workers/{id}/drain", needManage, (*call).startDrain, nil},
+		{"POST", "/cluster/workers/{id}/drain?dry_run", needManage, (*call).startDrain, nil},
 		{"DELETE", "/cluster/workers/{id}/drain", needManage, (*call).cancelDrain, nil},
 		{"POST", "/cluster/rebalance", needManage, (*call).startRebalance, json},
 		{"GET", "/cluster/rebalance", needWatch, (*call).listRebalances, nil},
 		{"POST", "/cluster/scrub", needManage,
 			startJob(func(limit uint64) messages.Headed { return &messages.StartScrub{BytesPerSecond: limit} }), json},
-		{"GET", "/cluster/jobs", needWatch, (*call).listJobs, nil},
+		{"GET", "/cluster/jobs?kind&state", needWatch, (*call).listJobs, nil},
 		{"GET", "/cluster/jobs/{id}", needWatch, (*call).showJob, nil},
 		{"POST", "/cluster/jobs/{id}/pause", needManage, (*call).pauseJob, nil},
 		{"POST", "/cluster/jobs/{id}/resume", needManage, (*call).resumeJob, nil},
 		{"POST", "/cluster/jobs/{id}/cancel", needManage, (*call).cancelJob, nil},
 		{"GET", "/cluster/replication", needWatch, (*call).showReplication, nil},
-		{"GET", "/cluster/replication/files", needManage, (*call).listAffected, nil}, // it lists files of all tenants
-		{"GET", "/cluster/placement/explain", needRead, (*call).explainPlacement, nil},
+		// This lists files of all tenants.
+		{"GET", "/cluster/replication/files?state&tenant&limit&cursor", needManage, (*call).listAffected, nil},
+		{"GET", "/cluster/placement/explain?path&size&tier&from", needRead, (*call).explainPlacement, nil},
 		{"GET", "/cluster/config", needWatch, (*call).showConfig, nil},
 		{"PUT", "/cluster/config", needManage, (*call).changeConfig, json},
 		{"GET", "/cluster/backup", needManage, (*call).backup, nil}, // it holds everything
 		{"GET", "/cluster/links", needWatch, onLinks(linkRequest.list), nil},
-		{"POST", "/cluster/links", needManage, onLinks(linkRequest.add, "dry_run"), json},
+		{"POST", "/cluster/links?dry_run", needManage, onLinks(linkRequest.add), json},
 		{"GET", "/cluster/links/{name}", needWatch, onLinks(linkRequest.show), nil},
 		{"PUT", "/cluster/links/{name}", needManage, onLinks(linkRequest.change), json},
 		{"DELETE", "/cluster/links/{name}", needManage, onLinks(linkRequest.remove), nil},
@@ -96,14 +100,14 @@ func storageRoutes() []declaration {
 		{"POST", "/cluster/links/{name}/compare", needManage, onLinks(linkRequest.compare), nil},
 		{"POST", "/cluster/links/{name}/switch", needManage, onLinks(linkRequest.reverse), nil},
 		{"POST", "/cluster/links/{name}/promote", needManage, onLinks(linkRequest.takeOver), nil},
-		{"GET", "/cluster/links/{name}/files", needManage, onLinks(linkRequest.files, "state", "limit", "cursor"), nil},
+		{"GET", "/cluster/links/{name}/files?state&limit&cursor", needManage, onLinks(linkRequest.files), nil},
 		{"POST", "/cluster/link-calls", needLink, (*call).serveLinkCall, nil},
 		{"GET", "/whoami", needToken, (*call).whoami, nil},
 		{"GET", "/tiers", needToken, (*call).listTiers, nil},
 		{"PUT", "/tiers/{id}/config", needManage, (*call).changeTier, json},
 		{"GET", "/license", needWatch, (*call).showLicense, nil},
 		{"PUT", "/license", needManage, (*call).installLicense, json},
-		{"GET", "/quotas", needToken, (*call).listQuotas, nil},
+		{"GET", "/quotas?tenant&limit&cursor", needToken, (*call).listQuotas, nil},
 		{"POST", "/quotas", needManage, (*call).changeQuota, json},
 		{"POST", "/quotas/verify", needManage, (*call).verifyQuotas, json},
 	}
@@ -132,10 +136,24 @@ func (s *Server) newRoute(prefix string, d declaration) *route {
 	if d.needs == (need{}) {
 		d.needs = needManage
 	}
-	pattern := prefix + d.path
+	pattern, query, _ := strings.Cut(prefix+d.path, "?")
+	if prefix == basePath && query != "*" {
+		known := strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
+		d.serve, d.expect = withParams(known, d.serve), withParams(known, d.expect)
+	}
 	return &route{
 		method: d.method, pattern: pattern, needs: d.needs, serve: d.serve, expect: d.expect, limited: prefix != "",
 		metrics: s.met.route(plainPattern(pattern), d.method),
+	}
+}
+
+// withParams returns a handler that decodes the query into call.params and then calls next, which may be nil.
+func withParams(known []string, next func(*call) error) func(*call) error {
+	return func(c *call) (err error) {
+		if c.params, err = strictQuery(c.query, known...); err != nil || next == nil {
+			return err
+		}
+		return next(c)
 	}
 }
 

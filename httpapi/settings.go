@@ -30,15 +30,15 @@ var insteadOfZero = map[string]string{
 }
 
 // configTree is the configuration as a JSON document.
-func configTree(s *messages.Settings) tree {
-	doc := tree{"version": s.GetVersion()}
+func configTree(s *messages.Settings) object {
+	doc := object{"version": s.GetVersion()}
 	for _, f := range settings.All() {
 		at, names := doc, strings.Split(f.Key, ".")
 		for _, name := range names[:len(names)-1] {
 			if at[name] == nil {
-				at[name] = tree{}
+				at[name] = object{}
 			}
-			at = at[name].(tree)
+			at = at[name].(object)
 		}
 		at[names[len(names)-1]] = f.Of(s)
 	}
@@ -81,7 +81,7 @@ func decodePatch(body []byte, old *messages.Settings) (*messages.Settings, []str
 	delete(patch, keyWithoutEffect)
 	given := applyPatch(p, patch, "", s)
 	for _, f := range settings.All() {
-		if old == nil && !contains(given, f.Key) {
+		if old == nil && !slices.Contains(given, f.Key) {
 			p.add(f.Key, "must be given: this cluster has no settings yet")
 		}
 	}
@@ -93,11 +93,11 @@ func decodePatch(body []byte, old *messages.Settings) (*messages.Settings, []str
 }
 
 // applyPatch sets the fields that a branch of the patch names, and returns their keys.
-func applyPatch(p *problems, patch tree, prefix string, s *messages.Settings) (given []string) {
+func applyPatch(p *problems, patch object, prefix string, s *messages.Settings) (given []string) {
 	for _, name := range patch.keys() {
 		key, value := prefix+name, patch[name]
 		f, branch := findSetting(key)
-		below, isTree := value.(tree)
+		below, isTree := value.(object)
 		switch {
 		case strings.Contains(name, ".") && (f != nil || branch):
 			p.add(key, "settings are nested; send %s", nested(key, value))
@@ -130,7 +130,7 @@ func applyPatch(p *problems, patch tree, prefix string, s *messages.Settings) (g
 // nested shows how a patch names the setting of a key with dots.
 func nested(key string, value any) string {
 	for _, name := range slices.Backward(strings.Split(key, ".")) {
-		value = tree{name: value}
+		value = object{name: value}
 	}
 	text, err := json.Marshal(value)
 	if err != nil || len(text) > maxNestedShown {
@@ -156,7 +156,7 @@ func findSetting(key string) (f *settings.Setting, branch bool) {
 func settingKeys() (keys []string) {
 	for _, f := range settings.All() {
 		for at, c := range f.Key {
-			if c == '.' && !contains(keys, f.Key[:at]) {
+			if c == '.' && !slices.Contains(keys, f.Key[:at]) {
 				keys = append(keys, f.Key[:at])
 			}
 		}
@@ -187,9 +187,6 @@ func checkSettings(p *problems, s *messages.Settings) {
 
 // showConfig answers GET /cluster/config.
 func (c *call) showConfig() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	status, err := askMaster(c, c.s.gw.Cluster)
 	if err != nil {
 		return err
@@ -214,9 +211,6 @@ func (c *call) answerConfig(s *messages.Settings, info *messages.LicenseInfo) er
 
 // changeConfig answers PUT /cluster/config, a JSON merge patch with If-Match.
 func (c *call) changeConfig() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	want, whichever, err := readConfigVersion(c.h.ifMatch)
 	if err != nil {
 		return err
@@ -243,7 +237,8 @@ func (c *call) changeConfig() error {
 	}
 	// Require the version that the patch was applied to.
 	reply, err := ask[*messages.ChangeClusterReply](ctx, c.s.gw, &messages.ChangeSettings{
-		Settings: s, IfVersion: old.GetVersion(), AutoRebalanceAsked: s.AutoRebalance && contains(given, keyAutomatic),
+		Settings: s, IfVersion: old.GetVersion(),
+		AutoRebalanceAsked: s.AutoRebalance && slices.Contains(given, keyAutomatic),
 	})
 	if err != nil {
 		return err

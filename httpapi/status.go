@@ -12,9 +12,6 @@ import (
 
 // clusterStatus answers GET /cluster/status. A missing or silent master is reported in the status.
 func (c *call) clusterStatus() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
 	reply, err := c.s.gw.Status(ctx)

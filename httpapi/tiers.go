@@ -77,9 +77,6 @@ func minCopiesOf(status *messages.ClusterStatusReply, tier model.Tier) uint32 {
 
 // listTiers answers GET /tiers.
 func (c *call) listTiers() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	status, err := askMaster(c, c.s.gw.Cluster)
 	if err != nil {
 		return err
@@ -105,9 +102,6 @@ func (c *call) changeTier() error {
 			"there is no tier %q; there are 1 (critical), 2 (important) and 3 (rebuildable)", clip(text))
 	}
 	tier := model.Tier(text[0] - '0')
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	body, err := c.readJSON()
 	if err != nil {
 		return err

@@ -46,13 +46,9 @@ func (c *call) expectPart() error {
 
 // readPart returns the write of a part, without its body.
 func (c *call) readPart() (*model.PutRequest, error) {
-	q, err := strictQuery(c.query, "part")
-	if err != nil {
-		return nil, err
-	}
-	number, err := strconv.ParseInt(q["part"], 10, 32)
+	number, err := strconv.ParseInt(c.params["part"], 10, 32)
 	if err != nil || number < 1 || number > model.MaxComposeParts {
-		return nil, badQuery("the part %q must be a number from 1 to %d", clip(q["part"]), model.MaxComposeParts)
+		return nil, badQuery("the part %q must be a number from 1 to %d", clip(c.params["part"]), model.MaxComposeParts)
 	}
 	var sent model.PutRequest
 	if sent.Size, err = c.bodySize(); err != nil {

@@ -146,12 +146,8 @@ func (c *call) beginUpload() error {
 }
 
 // readBegin returns the path of the file, and the attributes of the record.
-func (c *call) readBegin() (*model.PutRequest, error) {
-	q, err := strictQuery(c.query, "path")
-	if err != nil {
-		return nil, err
-	}
-	req := &model.PutRequest{Path: q["path"]}
+func (c *call) readBegin() (req *model.PutRequest, err error) {
+	req = &model.PutRequest{Path: c.params["path"]}
 	if err := cmp.Or(model.CheckPath(req.Path), checkWritable(req.Path)); err != nil {
 		return nil, badQuery("the parameter \"path\": %s", messageOf(err))
 	}
@@ -201,9 +197,6 @@ func (c *call) storeRecord(ctx context.Context, req model.PutRequest, at string)
 
 // showUpload answers GET /uploads/{id}.
 func (c *call) showUpload() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	u, err := c.findUpload()
 	if err != nil {
 		return err
@@ -218,16 +211,13 @@ func (c *call) showUpload() error {
 }
 
 // listUploads answers GET /uploads.
-func (c *call) listUploads() error {
-	q, err := strictQuery(c.query, "cursor")
+func (c *call) listUploads() (err error) {
 	req := &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Prefix: model.UploadsDir + uploadMark, Limit: uploadsPerPage,
 	}
-	if err == nil {
-		req.Tenant, err = readTenant(c.h.tenant)
-	}
-	if err == nil && q["cursor"] != "" {
-		req.After, err = decodeCursor(q["cursor"], req.Tenant, req.Prefix, "")
+	req.Tenant, err = readTenant(c.h.tenant)
+	if err == nil && c.params["cursor"] != "" {
+		req.After, err = decodeCursor(c.params["cursor"], req.Tenant, req.Prefix, "")
 	}
 	if err != nil {
 		return err
@@ -253,9 +243,6 @@ func (c *call) listUploads() error {
 
 // abortUpload answers DELETE /uploads/{id}: 204.
 func (c *call) abortUpload() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	u, err := c.findUpload()
 	if err != nil {
 		return err

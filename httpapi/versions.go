@@ -106,9 +106,9 @@ func decodeSteps(text []byte) ([]*messages.ChangeVersion_Step, error) {
 	}
 	steps := make([]*messages.ChangeVersion_Step, len(items))
 	for i, item := range items {
-		step, _ := item.(tree)
+		step, _ := item.(object)
 		path, hasPath := step["path"].(string)
-		version, err := object(step).count("version")
+		version, err := step.count("version")
 		if err != nil || !hasPath || step["version"] == nil || len(step) != 2 {
 			return nil, badJSON(form)
 		}
@@ -122,12 +122,8 @@ func decodeSteps(text []byte) ([]*messages.ChangeVersion_Step, error) {
 
 // listVersions answers GET /versions: all versions, or with ?at= those that were current at one moment.
 func (c *call) listVersions() error {
-	q, err := strictQuery(c.query, "path", "prefix", "delimiter", "at", "limit", "cursor")
-	if err != nil {
-		return err
-	}
-	scope := "versions" + q["delimiter"] + q["at"]
-	req, err := c.readVersionList(q, scope)
+	scope := "versions" + c.params["delimiter"] + c.params["at"]
+	req, err := c.readVersionList(scope)
 	if err != nil {
 		return err
 	}
@@ -158,12 +154,12 @@ func (c *call) listVersions() error {
 	return c.answerValue(out)
 }
 
-func (c *call) readVersionList(q map[string]string, scope string) (*messages.List, error) {
-	req, err := c.firstPage(q)
+func (c *call) readVersionList(scope string) (*messages.List, error) {
+	req, err := c.firstPage()
 	if err != nil {
 		return nil, err
 	}
-	if path, given := q["path"]; given {
+	if path, given := c.params["path"]; given {
 		if req.Prefix != "" || model.CheckStoredPath(path) != nil {
 			return nil, badQuery("path must name one file, and excludes prefix")
 		}
@@ -171,7 +167,7 @@ func (c *call) readVersionList(q map[string]string, scope string) (*messages.Lis
 	}
 	// A catalog that is behind would show another state for the same moment, so the listing waits for a master.
 	req.Of, req.Header = messages.List_MOMENT, &messages.Header{CheckedOnly: true}
-	text, given := q["at"]
+	text, given := c.params["at"]
 	switch at, err := time.Parse(time.RFC3339, text); {
 	case !given:
 		req.Of = messages.List_VERSIONS
@@ -182,10 +178,10 @@ func (c *call) readVersionList(q map[string]string, scope string) (*messages.Lis
 	default:
 		return nil, badQuery("at=%q must be \"now\" or a time such as 2026-12-24T18:00:00Z", clip(text))
 	}
-	if q["cursor"] == "" {
+	if c.params["cursor"] == "" {
 		return req, nil
 	}
-	place, err := decodeCursor(q["cursor"], req.Tenant, req.Prefix, scope)
+	place, err := decodeCursor(c.params["cursor"], req.Tenant, req.Prefix, scope)
 	if err != nil {
 		return nil, err
 	}
@@ -214,10 +210,7 @@ var versioningStates = map[string]messages.VersioningState{
 
 // listVersioning answers GET /versioning with the tenant's rules.
 func (c *call) listVersioning() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
-	req, err := c.firstPage(nil)
+	req, err := c.firstPage()
 	if err != nil {
 		return err
 	}

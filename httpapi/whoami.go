@@ -4,9 +4,6 @@ import "tiercel/httpapi/api"
 
 // whoami answers GET /whoami.
 func (c *call) whoami() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	a := api.Identity{Authenticated: c.s.cfg.Tokens != nil, Name: c.who.Name, Role: string(c.who.Role)}
 	if !c.who.Cluster() {
 		a.Tenant = &c.who.Tenant

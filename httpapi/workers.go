@@ -109,9 +109,6 @@ func (c *call) answerValueAs(status int, v any) error {
 
 // listWorkers answers GET /cluster/workers.
 func (c *call) listWorkers() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	reply, err := c.workers("")
 	if err != nil {
 		return err
@@ -139,9 +136,6 @@ func (c *call) showWorker() error {
 	if err != nil {
 		return err
 	}
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	reply, err := c.workers(id)
 	if err != nil {
 		return err
@@ -160,11 +154,7 @@ func (c *call) removeWorker() error {
 	if err != nil {
 		return err
 	}
-	query, err := strictQuery(c.query, "force")
-	if err != nil {
-		return err
-	}
-	force := query["force"]
+	force := c.params["force"]
 	if force != "" && force != "true" && force != "false" {
 		return model.Errorf(model.CodeInvalidArgument, "remove worker",
 			"force must be true or false, not %q", clip(force))
@@ -179,9 +169,6 @@ func (c *call) removeWorker() error {
 
 // showMaster answers GET /cluster/master.
 func (c *call) showMaster() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	m, err := lookUp[*messages.DescribeMasterReply](c, &messages.DescribeMaster{})
 	if err != nil {
 		return err
@@ -227,9 +214,6 @@ func (c *call) promote() error {
 
 // releaseBrake answers POST /cluster/storm-brake/release: 204.
 func (c *call) releaseBrake() error {
-	if _, err := strictQuery(c.query); err != nil {
-		return err
-	}
 	if _, err := operate[*messages.ReleaseBrakeReply](c, &messages.ReleaseBrake{}); err != nil {
 		return err
 	}
