@@ -250,20 +250,9 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	return resp, nil
 }
 
+var pathEscapes = strings.NewReplacer("%2F", "/", "+", "%20")
+
 // escapePath percent-encodes every byte but unreserved ones and slashes, so that the path arrives unchanged.
 func escapePath(path string) string {
-	const hex = "0123456789ABCDEF"
-	var b strings.Builder
-	b.Grow(len(path))
-	for i := 0; i < len(path); i++ {
-		ch := path[i]
-		switch {
-		case ch >= 'a' && ch <= 'z', ch >= 'A' && ch <= 'Z', ch >= '0' && ch <= '9',
-			strings.IndexByte("-._~/", ch) >= 0:
-			b.WriteByte(ch)
-		default:
-			b.Write([]byte{'%', hex[ch>>4], hex[ch&15]})
-		}
-	}
-	return b.String()
+	return pathEscapes.Replace(url.QueryEscape(path))
 }

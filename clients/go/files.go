@@ -1,11 +1,13 @@
 package tiercel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -24,40 +26,15 @@ type Entry struct {
 }
 
 // name is what entries are ordered by.
-func (e Entry) name() string {
-	if e.Prefix != "" {
-		return e.Prefix
-	}
-	return e.File.Path
-}
+func (e Entry) name() string { return cmp.Or(e.Prefix, e.File.Path) }
 
 // List yields everything below prefix in byte order, page by page as it is consumed. With delimiter "/" deeper paths
 // are grouped as prefixes. It ends after an error.
 func (c *Client) List(ctx context.Context, prefix, delimiter string) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
-		cursor := ""
-		for {
-			p, err := c.listPage(ctx, prefix, delimiter, cursor, pageFiles)
-			if err != nil {
-				yield(Entry{}, err)
-				return
-			}
-			for e := range entries(p) {
-				if !yield(e, nil) {
-					return
-				}
-			}
-			if p.NextCursor == "" {
-				return
-			}
-			if p.NextCursor == cursor {
-				yield(Entry{},
-					model.Errorf(model.CodeInternal, "list "+prefix, "the server repeats a page of the listing"))
-				return
-			}
-			cursor = p.NextCursor
-		}
-	}
+	return Pages(func(cursor string) ([]Entry, string, error) {
+		p, err := c.listPage(ctx, prefix, delimiter, cursor, pageFiles)
+		return entries(p), p.NextCursor, err
+	})
 }
 
 // Find returns the listing entry of the file at path, if there is one.
@@ -82,21 +59,15 @@ func (c *Client) listPage(ctx context.Context, prefix, delimiter, cursor string,
 }
 
 // entries merges the files and the prefixes of a page in byte order.
-func entries(p api.Listing) iter.Seq[Entry] {
-	return func(yield func(Entry) bool) {
-		files, prefixes := p.Files, p.Prefixes
-		for len(files)+len(prefixes) > 0 {
-			var e Entry
-			if len(prefixes) == 0 || len(files) > 0 && files[0].Path < prefixes[0] {
-				e, files = Entry{File: files[0]}, files[1:]
-			} else {
-				e, prefixes = Entry{Prefix: prefixes[0]}, prefixes[1:]
-			}
-			if !yield(e) {
-				return
-			}
-		}
+func entries(p api.Listing) (all []Entry) {
+	for _, file := range p.Files {
+		all = append(all, Entry{File: file})
 	}
+	for _, prefix := range p.Prefixes {
+		all = append(all, Entry{Prefix: prefix})
+	}
+	slices.SortFunc(all, func(a, b Entry) int { return cmp.Compare(a.name(), b.name()) })
+	return all
 }
 
 // Delete removes the file at path; not_found if there is none.

@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/textproto"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -116,11 +113,7 @@ func putCall(path string, o PutOptions) (*call, error) {
 	if err := model.CheckPath(path); err != nil {
 		return nil, err
 	}
-	key := make([]byte, 16)
-	if _, err := rand.Read(key); err != nil {
-		return nil, model.Errorf(model.CodeInternal, k.op, "cannot draw an idempotency key: %w", err)
-	}
-	k.header.Set("Idempotency-Key", hex.EncodeToString(key))
+	k.header.Set("Idempotency-Key", rand.Text())
 	if o.Tier != model.TierUnset {
 		k.header.Set("X-Storage-Tier", strconv.Itoa(int(o.Tier)))
 	}
@@ -128,7 +121,7 @@ func putCall(path string, o PutOptions) (*call, error) {
 		k.header.Set("Content-Type", o.ContentType)
 	}
 	for name, value := range o.Meta {
-		k.header.Set(textproto.CanonicalMIMEHeaderKey("X-Meta-"+name), value)
+		k.header.Set("X-Meta-"+name, value)
 	}
 	return k, nil
 }
@@ -180,12 +173,8 @@ func (c *Client) putOnce(
 	}
 	defer resp.Body.Close()
 	w.moved()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
-	if err != nil {
-		return api.Receipt{}, c.transportError(ctx, &k, err)
-	}
-	if err := json.Unmarshal(answer, &receipt); err != nil {
-		return api.Receipt{}, model.Errorf(model.CodeInternal, k.op, "the receipt cannot be read: %w", err)
+	if err := c.explained(ctx, &k, decodeJSON(ctx, k.op, resp, &receipt)); err != nil {
+		return api.Receipt{}, err
 	}
 	return receipt, sent.compare(k.op, receipt)
 }

@@ -127,21 +127,10 @@ func (c *Client) AbortUpload(ctx context.Context, id string) error {
 
 // Uploads yields the tenant's uploads that are under way. It ends after an error.
 func (c *Client) Uploads(ctx context.Context) iter.Seq2[api.Upload, error] {
-	return func(yield func(api.Upload, error) bool) {
-		for cursor, more := "", true; more; more = cursor != "" {
-			page, err := get[api.UploadList](ctx, c, "list uploads", "/uploads", given("cursor", cursor))
-			if err != nil {
-				yield(api.Upload{}, err)
-				return
-			}
-			for _, u := range page.Uploads {
-				if !yield(u, nil) {
-					return
-				}
-			}
-			cursor = page.NextCursor
-		}
-	}
+	return Pages(func(cursor string) ([]api.Upload, string, error) {
+		page, err := get[api.UploadList](ctx, c, "list uploads", "/uploads", given("cursor", cursor))
+		return page.Uploads, page.NextCursor, err
+	})
 }
 
 // detail returns a detail of an error, or "".

@@ -34,22 +34,11 @@ func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) it
 	if strings.HasSuffix(path, "/") {
 		by = "prefix"
 	}
-	return func(yield func(api.FileVersion, error) bool) {
-		for cursor, more := "", true; more; more = cursor != "" {
-			page, err := get[api.VersionListing](ctx, c, "list "+path, "/versions",
-				given(by, path, "at", string(at), "cursor", cursor))
-			if err != nil {
-				yield(api.FileVersion{}, err)
-				return
-			}
-			for _, v := range page.Versions {
-				if !yield(v, nil) {
-					return
-				}
-			}
-			cursor = page.NextCursor
-		}
-	}
+	return Pages(func(cursor string) ([]api.FileVersion, string, error) {
+		page, err := get[api.VersionListing](ctx, c, "list "+path, "/versions",
+			given(by, path, "at", string(at), "cursor", cursor))
+		return page.Versions, page.NextCursor, err
+	})
 }
 
 // Rollback makes old versions current again: all at one moment, or none. api.Rollback has the limits.
