@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http/httputil"
 	"strconv"
 	"time"
 )
@@ -147,7 +148,7 @@ func (c *conn) receive(q request) (a answer, closing bool, err error) {
 	case q.method == "HEAD" || h.status == 204 || h.status == 304:
 		return a, h.closing, nil
 	case h.chunked:
-		body = &chunkReader{r: c.r}
+		body = httputil.NewChunkedReader(c.r)
 	case h.length >= 0:
 		body = &io.LimitedReader{R: c.r, N: h.length}
 	default:
@@ -158,6 +159,9 @@ func (c *conn) receive(q request) (a answer, closing bool, err error) {
 	} else {
 		c.in, err = readInto(c.in[:0], body)
 		a.body, a.length = c.in, int64(len(c.in))
+	}
+	if err == nil && h.chunked {
+		err = c.readFields(&head{}) // the trailer
 	}
 	if err == nil && h.length >= 0 && !h.chunked && a.length != h.length {
 		err = fmt.Errorf("the body ended after %d of %d bytes: %w", a.length, h.length, io.ErrUnexpectedEOF)
@@ -197,16 +201,19 @@ func (c *conn) readHead() (head, error) {
 	if h.status, err = strconv.Atoi(string(line[9:12])); err != nil {
 		return h, fmt.Errorf("not a status: %q", line)
 	}
+	err = c.readFields(&h)
+	return h, err
+}
+
+// readFields reads header lines up to the empty one.
+func (c *conn) readFields(h *head) error {
 	for {
 		line, err := c.readLine()
-		if err != nil {
-			return h, err
-		}
-		if len(line) == 0 {
-			return h, nil
+		if err != nil || len(line) == 0 {
+			return err
 		}
 		if err := h.field(line); err != nil {
-			return h, err
+			return err
 		}
 	}
 }
@@ -231,10 +238,8 @@ func (h *head) field(line []byte) error {
 }
 
 // readLine returns a line without its end; valid until the next read.
-func (c *conn) readLine() ([]byte, error) { return readLine(c.r) }
-
-func readLine(r *bufio.Reader) ([]byte, error) {
-	line, err := r.ReadSlice('\n')
+func (c *conn) readLine() ([]byte, error) {
+	line, err := c.r.ReadSlice('\n')
 	if err != nil {
 		if err == io.EOF && len(line) > 0 {
 			err = io.ErrUnexpectedEOF
@@ -242,56 +247,4 @@ func readLine(r *bufio.Reader) ([]byte, error) {
 		return nil, err
 	}
 	return bytes.TrimRight(line, "\r\n"), nil
-}
-
-// chunkReader undoes Transfer-Encoding: chunked. Trailers are read over.
-type chunkReader struct {
-	r    *bufio.Reader
-	left int64
-	done bool
-}
-
-func (c *chunkReader) Read(p []byte) (int, error) {
-	if c.done {
-		return 0, io.EOF
-	}
-	if c.left == 0 {
-		line, err := readLine(c.r)
-		if err != nil {
-			return 0, unexpected(err)
-		}
-		size, _, _ := bytes.Cut(line, []byte(";"))
-		if c.left, err = strconv.ParseInt(string(size), 16, 63); err != nil {
-			return 0, fmt.Errorf("not a chunk size: %q", line)
-		}
-		if c.left == 0 {
-			c.done = true
-			return 0, c.trailers()
-		}
-	}
-	n, err := c.r.Read(p[:min(int64(len(p)), c.left)])
-	if c.left -= int64(n); c.left == 0 && err == nil {
-		_, err = readLine(c.r) // the line end after the chunk
-	}
-	return n, unexpected(err)
-}
-
-func (c *chunkReader) trailers() error {
-	for {
-		line, err := readLine(c.r)
-		if err != nil {
-			return unexpected(err)
-		}
-		if len(line) == 0 {
-			return io.EOF
-		}
-	}
-}
-
-// unexpected makes an end inside a body an error.
-func unexpected(err error) error {
-	if err == io.EOF {
-		return io.ErrUnexpectedEOF
-	}
-	return err
 }

@@ -16,11 +16,7 @@ func (b *linkBench) fileSet(directory string) *fileSet {
 // write runs a load on the source. A failed request is an error.
 func (b *linkBench) write(l loop) (measurement, error) {
 	l.addr, l.timeout = b.source.Nodes[0].HTTP, 10*time.Minute
-	m, err := l.run()
-	if err == nil && m.failed() > 0 {
-		err = fmt.Errorf("writes to the source have failed: %s", m.failureList())
-	}
-	return m, err
+	return l.runWithoutFailures()
 }
 
 // clients measures 16 clients that write as fast as they can.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -158,15 +157,11 @@ func (s *server) stop(signal syscall.Signal) error {
 
 // freeAddress finds a loopback port that nobody uses at the moment.
 func freeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, err := procs.FreePorts(1)
 	if err != nil {
 		return "", fmt.Errorf("find a free port: %w", err)
 	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
-		return "", fmt.Errorf("find a free port: %w", err)
-	}
-	return address, nil
+	return fmt.Sprintf("127.0.0.1:%d", ports[0]), nil
 }
 
 // fetchProfile writes a CPU profile of the next seconds to a file.

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 )
 
@@ -174,10 +175,8 @@ func failure(a answer, err error, wanted ...int) string {
 	if err != nil {
 		return codeNoAnswer
 	}
-	for _, status := range wanted {
-		if a.status == status {
-			return ""
-		}
+	if slices.Contains(wanted, a.status) {
+		return ""
 	}
 	_, rest, found := bytes.Cut(a.body, []byte(`"code":"`))
 	if code, _, closed := bytes.Cut(rest, []byte(`"`)); found && closed {
