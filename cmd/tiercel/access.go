@@ -1,9 +1,6 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/spf13/pflag"
 
 	tiercel "tiercel/clients/go"
@@ -41,15 +38,15 @@ func (a *app) readAccess(c *command, r *clientAccess, o *tiercel.Options) (err e
 	o.Token = r.token
 	if r.authority != "" {
 		if o.Authorities, err = certs.Authorities(r.authority); err != nil {
-			return &usageError{err: fmt.Errorf("--tls-ca: %s", tiercel.Message(err))}
+			return usagef("--tls-ca: %s", tiercel.Message(err))
 		}
 	}
 	if (r.cert == "") != (r.key == "") {
-		return &usageError{err: errors.New("--tls-cert and --tls-key: give both or none")}
+		return usagef("--tls-cert and --tls-key: give both or none")
 	}
 	if r.cert != "" {
 		if o.Certificate, err = certs.ReadPair(certs.Pair{Cert: r.cert, Key: r.key}); err != nil {
-			return &usageError{err: fmt.Errorf("--tls-cert and --tls-key: %s", tiercel.Message(err))}
+			return usagef("--tls-cert and --tls-key: %s", tiercel.Message(err))
 		}
 	}
 	return nil

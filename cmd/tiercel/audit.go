@@ -54,16 +54,12 @@ follow a log use tail -F on its files. Lines that cannot be read are left out an
   for n in node-1 node-2; do scp -rq $n:/srv/tiercel/audit ./audit-$n; done; tiercel audit --data-dir audit-node-1 --data-dir audit-node-2
   tiercel audit --limit 0 --output json | jq -r '.lines[] | select(.status == 403) | .token'`,
 		Args: wantArgs(0, -1, ""),
-		RunE: func(c *command, files []string) error {
-			err := checkOutput(output)
-			if err == nil && o.most < 0 {
-				err = &usageError{err: fmt.Errorf("--limit %d must not be negative", o.most)}
-			}
-			if err != nil {
-				return err
+		RunE: func(c *command, files []string) (err error) {
+			if o.most < 0 {
+				return usagef("--limit %d must not be negative", o.most)
 			}
 			if o.filter.Since, err = parseSince(since, time.Now()); err != nil {
-				return &usageError{err: fmt.Errorf("--since: %w", err)}
+				return usagef("--since: %w", err)
 			}
 			if len(files) > 0 && !c.Flags().Changed("data-dir") {
 				dirs = nil

@@ -116,7 +116,7 @@ func benchWorkloads(_ *command, args []string) error {
 // options validates the flags and returns the options of the load.
 func (f *benchFlags) options(c *command) (load.Options, error) {
 	wrong := func(format string, args ...any) (load.Options, error) {
-		return load.Options{}, &usageError{err: fmt.Errorf(format, args...)}
+		return load.Options{}, usagef(format, args...)
 	}
 	size, err := config.ParseBytes(f.size)
 	if err != nil {
@@ -170,7 +170,7 @@ func (f *benchFlags) directory() (string, error) {
 	if err := model.CheckPath(dir + strings.Repeat("f", 24)); err != nil {
 		var e *model.Error
 		if errors.As(err, &e) {
-			return "", &usageError{err: fmt.Errorf("--prefix %q is not a directory: %s", f.prefix, e.Message)}
+			return "", usagef("--prefix %q is not a directory: %s", f.prefix, e.Message)
 		}
 		return "", err
 	}

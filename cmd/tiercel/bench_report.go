@@ -33,8 +33,7 @@ func (a *app) printBench(r *remote, server string, kept bool, report *load.Repor
 	}
 	fmt.Fprintf(a.stdout, "%s, %s of %s each\n\n", server, counted(report.Connections, "connection"),
 		config.FormatBytes(report.SizeBytes))
-	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t,
+	t := newTable(a.stdout,
 		"WORKLOAD\tSECONDS\tREQUESTS\tERRORS\tRETRIED\tREQ/S\tMB/S\tP50 MS\tP90 MS\tP99 MS\tP99.9 MS\tMAX MS")
 	for _, w := range report.Workloads {
 		benchRow(t, string(w.Workload), strconv.FormatFloat(w.Seconds, 'f', 1, 64), &w.Figures)

@@ -29,9 +29,7 @@ URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
   tiercel server --tls-ca tiercel-certs/ca.crt --tls-cert tiercel-certs/node-1.crt --tls-key tiercel-certs/node-1.key
   tiercel status --server https://node-1.example:8880 --tls-ca tiercel-certs/ca.crt`,
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			return &usageError{err: errors.New("a verb is missing"), hint: c.UsageString()}
-		},
+		RunE: missingVerb,
 	}
 	cmd.AddCommand(a.initCACommand(), a.nodeCertCommand(), a.clientCertCommand())
 	return cmd
@@ -47,9 +45,6 @@ prints the names of the two files. Existing files are not overwritten.`,
 		Example: "  tiercel certs init-ca\n  tiercel certs init-ca --dir /secure/tiercel-certs",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			pair, err := certs.InitCA(dir, time.Now())
 			if err != nil {
 				return err
@@ -123,9 +118,6 @@ what it may do. The certificate is not valid between nodes.`,
 }
 
 func (a *app) issueCertificate(r certs.Request, output string) error {
-	if err := checkOutput(output); err != nil {
-		return err
-	}
 	pair, err := certs.Issue(r, time.Now())
 	if model.CodeOf(err) == model.CodeInvalidArgument {
 		return &usageError{err: errors.New(tiercel.Message(err))}
@@ -137,9 +129,6 @@ func (a *app) issueCertificate(r certs.Request, output string) error {
 }
 
 func (a *app) printPair(pair certs.Pair, output string) error {
-	if output == "json" {
-		return a.printJSON(map[string]any{"cert": pair.Cert, "key": pair.Key})
-	}
-	_, err := fmt.Fprintf(a.stdout, "%s\n%s\n", pair.Cert, pair.Key)
-	return err
+	return a.printResult(output, map[string]any{"cert": pair.Cert, "key": pair.Key},
+		"%s\n%s\n", pair.Cert, pair.Key)
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -23,10 +22,8 @@ func (a *app) completeValues(root *command) {
 		completion.Args = cobra.ArbitraryArgs
 		completion.RunE = func(c *command, args []string) error {
 			if len(args) > 0 {
-				return &usageError{
-					err: fmt.Errorf("there is no completion for %q; there is one for %s", args[0],
-						strings.Join(verbsOf(c), ", ")),
-				}
+				return usagef("there is no completion for %q; there is one for %s", args[0],
+					strings.Join(verbsOf(c), ", "))
 			}
 			return &usageError{err: errors.New("a shell is missing"), hint: c.UsageString()}
 		}
@@ -53,8 +50,7 @@ func (a *app) completeValues(root *command) {
 	}
 	words["license-level"] = words["level"]
 	if files, _, err := root.Find([]string{"replication", "files"}); err == nil { // other states than those of jobs
-		_ = files.RegisterFlagCompletionFunc("state",
-			cobra.FixedCompletions([]string{"stranded", "damaged", "lost"}, cobra.ShellCompDirectiveNoFileComp))
+		completeFlag(files, "state", contentStates...)
 	}
 	walkCommands(root, func(c *command) {
 		for flag, values := range words {

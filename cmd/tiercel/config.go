@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -10,15 +9,13 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cluster/license"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
 )
 
 func (a *app) configCommand() *command {
-	var r remote
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "config",
 		Short: "Show the configuration of the cluster and change it",
 		Long: `Shows the configuration of the cluster, as 'tiercel config show' does. It applies to all
@@ -35,17 +32,14 @@ see them, and 'tiercel audit --help' for more about that log.`,
 		Example: "  tiercel config\n  tiercel config keys\n  tiercel config get placement.weights.latency\n" +
 			"  tiercel config set background_bytes_per_second=100MiB/s rebalance.automatic=false",
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error { return a.showConfig(c, &r, "") },
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, _ []string) error { return a.showConfig(c, r, "") })
 	cmd.AddCommand(a.showConfigCommand(), a.getConfigCommand(), a.setConfigCommand(), a.configKeysCommand(),
 		a.configExampleCommand())
 	return cmd
 }
 
 func (a *app) getConfigCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "get [KEY]",
 		Short: "Show the configuration, or the exact value of one KEY",
 		Long: `Prints the exact value of one KEY, for scripts, or without a KEY all of them. A note marks
@@ -55,47 +49,36 @@ error. 'tiercel config keys' lists the keys.`,
 		Args:    wantArgs(0, 1, "one KEY"),
 
 		ValidArgsFunction: completeConfigKeys(""),
-		RunE: func(c *command, args []string) error {
-			key := ""
-			if len(args) == 1 {
-				key = args[0]
-			}
-			return a.showConfig(c, &r, key)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, args []string) error {
+		key := ""
+		if len(args) == 1 {
+			key = args[0]
+		}
+		return a.showConfig(c, r, key)
+	})
 }
 
 // showConfig prints all keys, or the value of one.
 func (a *app) showConfig(c *command, r *remote, key string) error {
-	_, answer, err := fetch(a, c, r, func(ctx context.Context, conn *tiercel.Client) (api.Config, error) {
-		return conn.Config(ctx)
-	})
+	now, err := r.conn.Config(r.keepRaw(c))
 	if err != nil || r.output == "json" && key == "" {
-		return a.orJSON(answer, err)
+		return a.orJSON(r, err)
 	}
 	if key == "" {
-		return a.printConfig(answer)
+		return a.printConfig(now, r.raw)
 	}
-	values, idle, err := settingsOf(answer)
+	values, idle, err := settingsOf(now, r.raw)
 	if err != nil {
 		return err
 	}
 	value, known := values[key]
 	if !known {
-		return &usageError{
-			err: fmt.Errorf("there is no key %q%s", key, nearSettings(key, slices.Sorted(maps.Keys(values)))),
-		}
+		return usagef("there is no key %q%s", key, nearSettings(key, slices.Sorted(maps.Keys(values))))
 	}
 	if why := idle[key]; why != "" { // on standard error, so that scripts get only the value
 		fmt.Fprintf(a.stderr, "note: %s is %v and has no effect: %s\n", key, value, why)
 	}
-	if r.output == "json" {
-		return a.printJSON(map[string]any{key: value})
-	}
-	_, err = fmt.Fprintln(a.stdout, value)
-	return err
+	return a.printResult(r.output, map[string]any{key: value}, "%v\n", value)
 }
 
 // nearSettings returns the hint for an unknown key: the keys that begin or end with it, or else the nearest key, or
@@ -117,28 +100,22 @@ func nearSettings(key string, known []string) string {
 }
 
 // settingsOf are the values of a configuration by their full names, and why some of them
-// have no effect.
-func settingsOf(answer json.RawMessage) (values map[string]any, idle map[string]string, err error) {
-	var doc struct {
-		WithoutEffect []api.IdleSetting `json:"without_effect"`
-	}
-	if err := json.Unmarshal(answer, &doc); err != nil {
-		return nil, nil, unreadableAnswer(err)
-	}
+// have no effect. The values come from the raw answer, because a newer server has settings that api.Config lacks.
+func settingsOf(now api.Config, answer json.RawMessage) (values map[string]any, idle map[string]string, err error) {
 	if values, err = flatten(answer); err != nil {
 		return nil, nil, err
 	}
 	delete(values, "without_effect") // no setting
 	idle = make(map[string]string)
-	for _, w := range doc.WithoutEffect {
+	for _, w := range now.WithoutEffect {
 		idle[w.Key] = fmt.Sprintf("%s needs the licence level %s, and this cluster has %s",
 			license.Feature(w.Feature).Title(), w.Level, w.Current)
 	}
 	return values, idle, nil
 }
 
-func (a *app) printConfig(answer json.RawMessage) error {
-	values, idle, err := settingsOf(answer)
+func (a *app) printConfig(now api.Config, answer json.RawMessage) error {
+	values, idle, err := settingsOf(now, answer)
 	if err != nil {
 		return err
 	}
@@ -160,7 +137,7 @@ func flatten(doc json.RawMessage) (map[string]any, error) {
 	dec.UseNumber()
 	var tree map[string]any
 	if err := dec.Decode(&tree); err != nil {
-		return nil, unreadableAnswer(err)
+		return nil, fmt.Errorf("the answer cannot be read; is this a Tiercel server? %w", err)
 	}
 	out := map[string]any{}
 	var walk func(prefix string, branch map[string]any)

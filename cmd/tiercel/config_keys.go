@@ -2,25 +2,20 @@ package main
 
 import (
 	"fmt"
-	"text/tabwriter"
 
 	"tiercel/cluster/settings"
 	"tiercel/cmd/tiercel/internal/config"
 )
 
 func (a *app) showConfigCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "show",
 		Short: "Show the configuration of the cluster",
 		Long: `Shows every key of the cluster's configuration with its value, and its version: the log
 index of the last change. 'tiercel config keys' explains the keys.`,
 		Example: "  tiercel config show\n  tiercel config show --output json | jq .placement",
 		Args:    wantArgs(0, 0, ""),
-		RunE:    func(c *command, _ []string) error { return a.showConfig(c, &r, "") },
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, _ []string) error { return a.showConfig(c, r, "") })
 }
 
 func (a *app) configKeysCommand() *command {
@@ -37,14 +32,10 @@ The settings of one node (addresses, directories, labels) come from the flags of
 		Example: "  tiercel config keys\n  tiercel config keys --output json | jq -r '.[].key'",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			if output == "json" {
 				return a.printJSON(settings.All())
 			}
-			t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-			fmt.Fprintln(t, "KEY\tVALUE\tDEFAULT\tMEANING")
+			t := newTable(a.stdout, "KEY\tVALUE\tDEFAULT\tMEANING")
 			for _, f := range settings.All() {
 				fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.Key, f.Kind, defaultOf(f), f.About)
 			}
@@ -80,8 +71,7 @@ func (a *app) explainServer(c *command, output string) error {
 	if output == "json" {
 		return a.printJSON(list)
 	}
-	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "SETTING\tVALUE\tFROM")
+	t := newTable(a.stdout, "SETTING\tVALUE\tFROM")
 	for _, e := range list {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", e.Name, orDash(e.Value), e.Source)
 	}

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	tiercel "tiercel/clients/go"
@@ -15,11 +15,8 @@ import (
 )
 
 func (a *app) setConfigCommand() *command {
-	var (
-		r       remote
-		version uint64
-	)
-	cmd := &command{
+	var version uint64
+	cmd := a.clientVerb(&command{
 		Use:   "set KEY=VALUE…",
 		Short: "Change the configuration",
 		Long: `Changes all the keys together or none: every problem is listed at once. Sizes and rates may
@@ -37,30 +34,26 @@ version (the index in the log of the last change).`,
 		Args: wantArgs(1, -1, "at least one KEY=VALUE"),
 
 		ValidArgsFunction: completeConfigKeys("="),
-		RunE: func(c *command, args []string) error {
-			const hint = "'tiercel config keys' lists the keys; see 'tiercel config set --help'."
-			patch, err := patchOf(args)
-			if err != nil {
-				return &usageError{err: err, hint: hint}
+	}, func(c *command, r *remote, args []string) error {
+		const hint = "'tiercel config keys' lists the keys; see 'tiercel config set --help'."
+		patch, err := patchOf(args)
+		if err != nil {
+			return &usageError{err: err, hint: hint}
+		}
+		if !c.Flags().Changed("if-version") {
+			if version, err = configVersion(c, r.conn); err != nil {
+				return err
 			}
-			_, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Config, error) {
-				if !c.Flags().Changed("if-version") {
-					if version, err = configVersion(c, conn); err != nil {
-						return api.Config{}, err
-					}
-				}
-				return conn.SetConfig(ctx, version, patch)
-			})
-			if model.CodeOf(err) == model.CodeInvalidArgument {
-				return &usageError{err: fmt.Errorf("%s", tiercel.Message(err)), hint: hint}
-			}
-			if err != nil || r.output == "json" {
-				return a.orJSON(raw, err)
-			}
-			return a.printConfig(raw)
-		},
-	}
-	r.addTo(cmd.Flags())
+		}
+		now, err := r.conn.SetConfig(r.keepRaw(c), version, patch)
+		if model.CodeOf(err) == model.CodeInvalidArgument {
+			return &usageError{err: fmt.Errorf("%s", tiercel.Message(err)), hint: hint}
+		}
+		if err != nil || r.output == "json" {
+			return a.orJSON(r, err)
+		}
+		return a.printConfig(now, r.raw)
+	})
 	cmd.Flags().Uint64Var(&version, "if-version", 0, "only if the configuration is still at version `N`")
 	return cmd
 }
@@ -178,9 +171,8 @@ func anyValue(text string) any {
 	if text == "true" || text == "false" {
 		return text == "true"
 	}
-	var n json.Number
-	if json.Unmarshal([]byte(text), &n) == nil && !strings.HasPrefix(text, `"`) {
-		return n
+	if _, err := strconv.ParseFloat(text, 64); err == nil && json.Valid([]byte(text)) {
+		return json.Number(text)
 	}
 	return text
 }

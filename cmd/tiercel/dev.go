@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"time"
 
@@ -33,11 +32,11 @@ tenant from the first to the second (see 'tiercel link --help').`,
 		RunE: func(c *command, _ []string) error {
 			switch {
 			case opt.Nodes < 1 || opt.Nodes > dev.MaxNodes:
-				return &usageError{err: fmt.Errorf("--nodes is %d; it must be 1 to %d", opt.Nodes, dev.MaxNodes)}
+				return usagef("--nodes is %d; it must be 1 to %d", opt.Nodes, dev.MaxNodes)
 			case sites != 1 && sites != 2:
-				return &usageError{err: fmt.Errorf("--sites is %d; it must be 1 or 2", sites)}
+				return usagef("--sites is %d; it must be 1 or 2", sites)
 			case opt.Heartbeat < 50*time.Millisecond || opt.MasterInterval < 50*time.Millisecond:
-				return &usageError{err: fmt.Errorf("the intervals must be at least 50ms")}
+				return usagef("the intervals must be at least 50ms")
 			}
 			binary, err := os.Executable()
 			if err != nil {

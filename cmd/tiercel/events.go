@@ -11,7 +11,7 @@ import (
 // eventsVerb is one run of 'tiercel events'.
 type eventsVerb struct {
 	a      *app
-	remote remote
+	output string
 	follow bool
 	limit  int
 	after  uint64 // the flag, and then the newest event that was printed
@@ -19,7 +19,7 @@ type eventsVerb struct {
 
 func (a *app) eventsCommand() *command {
 	v := eventsVerb{a: a}
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "events",
 		Short: "Show what happened to the cluster, and why",
 		Long: `Shows the newest events: elections, workers that failed or returned, jobs, the storm brake,
@@ -29,35 +29,29 @@ damage, and changes of settings, licence and links. It answers without a master,
 With --output json it prints a line for each event.`,
 		Example: "  tiercel events\n  tiercel events --follow\n  tiercel events --after 120 --output json",
 		Args:    wantArgs(0, 0, ""),
-		RunE:    func(c *command, _ []string) error { return v.run(c) },
-	}
+	}, v.run)
 	flags := cmd.Flags()
 	flags.BoolVarP(&v.follow, "follow", "f", false, "go on, and show new events as they happen")
 	flags.IntVarP(&v.limit, "limit", "n", 50, "show at most `N` events; --follow begins with as many")
 	flags.Uint64Var(&v.after, "after", 0, "show the events after this `ID` instead of the newest; 0: from the oldest")
-	v.remote.addTo(flags)
 	return cmd
 }
 
-func (v *eventsVerb) run(c *command) error {
+func (v *eventsVerb) run(c *command, r *remote, _ []string) (err error) {
+	v.output = r.output
 	if v.limit < 1 || v.limit > tiercel.MaxEvents {
-		return &usageError{err: fmt.Errorf("--limit takes a number from 1 to %d", tiercel.MaxEvents)}
+		return usagef("--limit takes a number from 1 to %d", tiercel.MaxEvents)
 	}
-	conn, err := v.a.connect(c, &v.remote)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
 	var list api.EventList
 	if c.Flags().Changed("after") {
-		list, err = conn.EventsAfter(c.Context(), v.after, v.limit)
+		list, err = r.conn.EventsAfter(c.Context(), v.after, v.limit)
 	} else {
-		list, err = conn.Events(c.Context(), v.limit)
+		list, err = r.conn.Events(c.Context(), v.limit)
 	}
 	switch {
 	case err != nil:
 		return err
-	case v.remote.output == "json" && !v.follow:
+	case v.output == "json" && !v.follow:
 		return v.a.printJSON(list)
 	case list.Unchecked:
 		v.a.printError("this node has no master, so newer events may be missing; 'tiercel status' says why")
@@ -70,7 +64,7 @@ func (v *eventsVerb) run(c *command) error {
 		}
 	}
 	if v.follow {
-		if err := conn.FollowEvents(c.Context(), v.after, v.print); c.Context().Err() == nil {
+		if err := r.conn.FollowEvents(c.Context(), v.after, v.print); c.Context().Err() == nil {
 			return err
 		}
 	}
@@ -82,7 +76,7 @@ func (v *eventsVerb) print(e api.Event) error {
 		v.a.printError(fmt.Sprintf("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1))
 	}
 	v.after = e.ID
-	if v.remote.output == "json" {
+	if v.output == "json" {
 		return v.a.printJSON(e)
 	}
 	text := e.Text

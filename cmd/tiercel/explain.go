@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -19,11 +18,8 @@ import (
 type explanation api.Explanation
 
 func (a *app) explainCommand() *command {
-	var (
-		r                remote
-		size, tier, from string
-	)
-	cmd := &command{
+	var size, tier, from string
+	cmd := a.tenantVerb(&command{
 		Use:   "explain PATH",
 		Short: "Say where a file would go and why, and where it is and why",
 		Long: `Shows the tier of PATH and the reason, how each worker scores for it or which filter
@@ -38,41 +34,35 @@ of the tier takes writes.`,
 		Example: `  tiercel explain /models/a.bin
   tiercel explain /tmp/scratch --size 2GiB --tier 2`,
 		Args: wantArgs(1, 1, "one PATH"),
-		RunE: func(c *command, args []string) error {
-			if err := model.CheckPath(args[0]); err != nil {
-				return &usageError{err: fmt.Errorf("%s", tiercel.Message(err))}
-			}
-			bytes := int64(0)
-			if size != "" {
-				n, err := config.ParseBytes(size)
-				if err != nil {
-					return &usageError{err: fmt.Errorf("--size: %w", err)}
-				}
-				bytes = n
-			}
-			asked, err := parseTier(tier)
+	}, func(c *command, r *remote, args []string) error {
+		if err := model.CheckPath(args[0]); err != nil {
+			return usagef("%s", tiercel.Message(err))
+		}
+		bytes := int64(0)
+		if size != "" {
+			n, err := config.ParseBytes(size)
 			if err != nil {
-				return err
+				return usagef("--size: %w", err)
 			}
-			if asked != model.TierUnset {
-				tier = strconv.Itoa(int(asked))
-			}
-			answer, raw, err := fetch(a, c, &r,
-				func(ctx context.Context, conn *tiercel.Client) (api.Explanation, error) {
-					return conn.Explain(ctx, args[0], bytes, tier, from)
-				})
-			if from != "" && err != nil && strings.Contains(tiercel.Message(err), fmt.Sprintf("worker %q", from)) {
-				return &usageError{err: fmt.Errorf(
-					"--from %q is not a worker of this cluster; 'tiercel workers' lists them", from)}
-			}
-			if err != nil || r.output == "json" {
-				return a.orJSON(raw, err)
-			}
-			return (*explanation)(&answer).print(a.stdout)
-		},
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
+			bytes = n
+		}
+		asked, err := parseTier(tier)
+		if err != nil {
+			return err
+		}
+		if asked != model.TierUnset {
+			tier = strconv.Itoa(int(asked))
+		}
+		answer, err := r.conn.Explain(r.keepRaw(c), args[0], bytes, tier, from)
+		if from != "" && err != nil && strings.Contains(tiercel.Message(err), fmt.Sprintf("worker %q", from)) {
+			return usagef(
+				"--from %q is not a worker of this cluster; 'tiercel workers' lists them", from)
+		}
+		if err != nil || r.output == "json" {
+			return a.orJSON(r, err)
+		}
+		return (*explanation)(&answer).print(a.stdout)
+	})
 	cmd.Flags().StringVar(&size, "size", "", "`SIZE` that must fit, such as 2GiB")
 	cmd.Flags().StringVar(&tier, "tier", "",
 		"as if `TIER` were asked for: 1 or critical, 2 or important, 3 or rebuildable")

@@ -24,6 +24,14 @@ type usageError struct {
 func (e *usageError) Error() string { return e.err.Error() }
 func (e *usageError) Unwrap() error { return e.err }
 
+// usagef returns a usageError with the default hint.
+func usagef(format string, args ...any) error { return &usageError{err: fmt.Errorf(format, args...)} }
+
+// missingVerb is the body of a command that only groups other verbs.
+func missingVerb(c *command, _ []string) error {
+	return &usageError{err: errors.New("a verb is missing"), hint: c.UsageString()}
+}
+
 // errReported ends a verb with status 1 after it has printed the reason itself.
 var errReported error = model.Errorf(model.CodeInternal, "", "problems were found; see standard output")
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"net"
 	"net/url"
 	"slices"
@@ -29,6 +28,9 @@ type remote struct {
 	timeout                time.Duration
 	quiet                  bool
 	jobs                   int
+
+	conn *tiercel.Client // made from the flags by clientVerb
+	raw  json.RawMessage // an answer as the server sent it; see keepRaw
 }
 
 func (r *remote) addTo(flags *pflag.FlagSet) {
@@ -50,29 +52,8 @@ func (r *remote) addTo(flags *pflag.FlagSet) {
 func aboutFiles(flags *pflag.FlagSet) { flags.Lookup("tenant").Hidden = false }
 
 // addJobs adds --jobs to a verb that works in parallel.
-func (r *remote) addJobs(flags *pflag.FlagSet) {
-	flags.IntVarP(&r.jobs, "jobs", "j", 16, "how many files at a time, `N` from 1 to 1024")
-}
-
-func addOutput(flags *pflag.FlagSet, output *string) {
-	flags.StringVarP(output, "output", "o", "table",
-		"`FORM` of the result: table or json; verbs that call a server also read TIERCEL_OUTPUT")
-}
-
-func checkOutput(output string) error {
-	if output != "table" && output != "json" {
-		return &usageError{err: fmt.Errorf("--output %q is neither table nor json", output)}
-	}
-	return nil
-}
-
-// connect checks the flags and makes the client.
-func (a *app) connect(c *command, r *remote) (*tiercel.Client, error) {
-	o, err := a.clientOptions(c, r)
-	if err != nil {
-		return nil, err
-	}
-	return newClient(o)
+func addJobs(flags *pflag.FlagSet) {
+	flags.IntP("jobs", "j", 16, "how many files at a time, `N` from 1 to 1024")
 }
 
 // clientWords translates client options and API terms in error messages into flags.
@@ -97,17 +78,17 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 		return tiercel.Options{}, err
 	}
 	if tenant := c.Flags().Lookup("tenant"); tenant != nil && tenant.Changed && tenant.Hidden {
-		return tiercel.Options{}, &usageError{
-			err: fmt.Errorf(
-				"--tenant chooses whose files are meant, and '%s' is not about the files of one tenant; leave it out%s",
-				c.CommandPath(), tenantElsewhere(c)),
-		}
+		return tiercel.Options{}, usagef(
+			"--tenant chooses whose files are meant, and '%s' is not about the files of one tenant; leave it out%s",
+			c.CommandPath(), tenantElsewhere(c))
 	}
 	if r.timeout <= 0 {
-		return tiercel.Options{}, &usageError{err: fmt.Errorf("--timeout %s must be greater than zero", r.timeout)}
+		return tiercel.Options{}, usagef("--timeout %s must be greater than zero", r.timeout)
 	}
-	if c.Flags().Lookup("jobs") != nil && (r.jobs < 1 || r.jobs > maxJobs) {
-		return tiercel.Options{}, &usageError{err: fmt.Errorf("--jobs %d is not between 1 and %d", r.jobs, maxJobs)}
+	if jobs, absent := c.Flags().GetInt("jobs"); absent == nil {
+		if r.jobs = jobs; jobs < 1 || jobs > maxJobs {
+			return tiercel.Options{}, usagef("--jobs %d is not between 1 and %d", jobs, maxJobs)
+		}
 	}
 	o := tiercel.Options{
 		Server: r.server, Learn: true, Tenant: r.tenant, Timeout: r.timeout, Conns: r.jobs, UserAgent: "tiercel-cli",
@@ -140,7 +121,7 @@ func tenantElsewhere(c *command) string {
 func newClient(o tiercel.Options) (*tiercel.Client, error) {
 	made, err := tiercel.New(o)
 	if err != nil {
-		return nil, &usageError{err: fmt.Errorf("%s", tiercel.Message(err))}
+		return nil, usagef("%s", tiercel.Message(err))
 	}
 	return made, nil
 }
@@ -171,12 +152,7 @@ func parseTier(text string) (model.Tier, error) {
 	if tier, ok := model.ParseTier(text); ok {
 		return tier, nil
 	}
-	return 0, &usageError{err: fmt.Errorf("--tier %q is not 1 (critical), 2 (important) or 3 (rebuildable)", text)}
-}
-
-// printJSON writes v on one line.
-func (a *app) printJSON(v any) error {
-	return json.NewEncoder(a.stdout).Encode(v)
+	return 0, usagef("--tier %q is not 1 (critical), 2 (important) or 3 (rebuildable)", text)
 }
 
 const day = 24 * time.Hour

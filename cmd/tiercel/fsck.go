@@ -31,11 +31,8 @@ are normal: deletes and replacements leave them behind.`,
   tiercel fsck --data-dir /srv/tiercel --quick --output json`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			if jobs < 1 || jobs > maxJobs {
-				return &usageError{err: fmt.Errorf("--jobs %d is not between 1 and %d", jobs, maxJobs)}
+				return usagef("--jobs %d is not between 1 and %d", jobs, maxJobs)
 			}
 			var watch fsck.Watch = transfer.Silent{}
 			stop := func() {}
@@ -114,9 +111,7 @@ func fsckFiles(r *fsck.Report) string {
 }
 
 func (a *app) fsckTable(r *fsck.Report) {
-	row := func(name, format string, args ...any) {
-		fmt.Fprintf(a.stdout, "%-9s %s\n", name, fmt.Sprintf(format, args...))
-	}
+	row := rowPrinter(a.stdout, 9)
 	row("node", "%s of cluster %s", r.NodeID, r.ClusterID)
 	row("catalog", "%s", fsckCatalog(r))
 	orphaned := ""

@@ -1,18 +1,13 @@
 package main
 
-import (
-	"errors"
-
-	"tiercel/cmd/tiercel/internal/transfer"
-)
+import "tiercel/cmd/tiercel/internal/transfer"
 
 func (a *app) getCommand() *command {
 	var (
-		r     remote
 		fsync bool
 		past  pastFlags
 	)
-	cmd := &command{
+	cmd := a.tenantVerb(&command{
 		Use:   "get SRC DST",
 		Short: "Fetch a file, or all files below a path",
 		Long: `Fetches the file at the path SRC, or everything below it, to the local DST.
@@ -38,40 +33,30 @@ were at one moment, whatever is written meanwhile.`,
   tiercel get --at 2h /models/llm ./llm   # as it was two hours ago
   tiercel get /projects/backup.sql - | psql mydb`,
 		Args: wantArgs(2, 2, "SRC and DST"),
-		RunE: func(c *command, args []string) error {
-			if args[1] == "/dev/stdout" {
-				args[1] = "-"
-			}
-			chosen, err := past.read(c)
-			if err != nil {
-				return err
-			}
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			if args[1] == "-" && r.output == "json" {
-				return &usageError{
-					err: errors.New("standard output cannot take both the file (-) and a result (--output json)"),
-				}
-			}
-			progress, stop := a.watchProgress(r.quiet, "fetching")
-			sum, err := transfer.Get(c.Context(), conn, args[0], args[1],
-				transfer.GetOptions{Past: chosen, Jobs: r.jobs, Fsync: fsync, Progress: progress, Stdout: a.stdout})
-			stop()
-			if err != nil {
-				return err
-			}
-			if args[1] == "-" {
-				r.quiet = true // standard output carries only the file
-			}
-			return a.report(&r, "fetched", true, sum)
-		},
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
-	r.addJobs(cmd.Flags())
+	}, func(c *command, r *remote, args []string) error {
+		if args[1] == "/dev/stdout" {
+			args[1] = "-"
+		}
+		chosen, err := past.read(c)
+		if err != nil {
+			return err
+		}
+		if args[1] == "-" && r.output == "json" {
+			return usagef("standard output cannot take both the file (-) and a result (--output json)")
+		}
+		progress, stop := a.watchProgress(r.quiet, "fetching")
+		sum, err := transfer.Get(c.Context(), r.conn, args[0], args[1],
+			transfer.GetOptions{Past: chosen, Jobs: r.jobs, Fsync: fsync, Progress: progress, Stdout: a.stdout})
+		stop()
+		if err != nil {
+			return err
+		}
+		if args[1] == "-" {
+			r.quiet = true // standard output carries only the file
+		}
+		return a.report(r, "fetched", true, sum)
+	})
+	addJobs(cmd.Flags())
 	past.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&fsync, "fsync", false, "have every file on the disk before it counts as fetched")
 	return cmd

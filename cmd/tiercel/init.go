@@ -12,9 +12,8 @@ import (
 )
 
 func (a *app) initCommand() *command {
-	var r remote
 	var wait bool
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "init",
 		Short: "Found a cluster of nodes that all have the same --join list",
 		Long: `Nodes that all start with the same --join list, themselves included, wait for this
@@ -26,40 +25,33 @@ exit status is 0. It fails if they belong to different clusters.
 A node that starts without --join needs no init.`,
 		Example: "  tiercel init\n  tiercel init --wait --server https://node-1.example:8880 --tls-ca ca.crt",
 		Args:    wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			f, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Founding, error) {
-				if wait {
-					return a.initWhenAllRun(ctx, conn, r.quiet)
-				}
-				return conn.Init(ctx)
-			})
-			switch {
-			case err != nil || r.output == "json":
-				return a.orJSON(raw, err)
-			case f.Already && len(f.NotJoined) > 0:
-				fmt.Fprintf(a.stdout, "cluster %s exists already; not joined yet: %s (their logs say why)\n",
-					f.ClusterID, strings.Join(f.NotJoined, ", "))
-			case f.Already:
-				fmt.Fprintf(a.stdout, "cluster %s exists already; nothing was changed\n", f.ClusterID)
-			case len(f.NotJoined) > 0:
-				fmt.Fprintf(a.stdout, "founded cluster %s; not joined yet: %s (their logs say why)\n",
-					f.ClusterID, strings.Join(f.NotJoined, ", "))
-			default:
-				fmt.Fprintf(a.stdout, "founded cluster %s; all nodes of --join have joined it\n", f.ClusterID)
-			}
-			return nil
-		},
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, _ []string) error {
+		f, err := a.initCluster(r.keepRaw(c), r.conn, wait, r.quiet)
+		switch {
+		case err != nil || r.output == "json":
+			return a.orJSON(r, err)
+		case f.Already && len(f.NotJoined) > 0:
+			fmt.Fprintf(a.stdout, "cluster %s exists already; not joined yet: %s (their logs say why)\n",
+				f.ClusterID, strings.Join(f.NotJoined, ", "))
+		case f.Already:
+			fmt.Fprintf(a.stdout, "cluster %s exists already; nothing was changed\n", f.ClusterID)
+		case len(f.NotJoined) > 0:
+			fmt.Fprintf(a.stdout, "founded cluster %s; not joined yet: %s (their logs say why)\n",
+				f.ClusterID, strings.Join(f.NotJoined, ", "))
+		default:
+			fmt.Fprintf(a.stdout, "founded cluster %s; all nodes of --join have joined it\n", f.ClusterID)
+		}
+		return nil
+	})
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes run, however long that takes")
 	return cmd
 }
 
-// initWhenAllRun repeats Init while nodes cannot be reached, and prints each new reason.
-func (a *app) initWhenAllRun(ctx context.Context, conn *tiercel.Client, quiet bool) (api.Founding, error) {
+// initCluster calls Init. With wait it repeats the call while nodes cannot be reached, and prints each new reason.
+func (a *app) initCluster(ctx context.Context, conn *tiercel.Client, wait, quiet bool) (api.Founding, error) {
 	for last := ""; ; {
 		f, err := conn.Init(ctx)
-		if code := model.CodeOf(err); code != model.CodeUnavailable && code != model.CodeDeadlineExceeded {
+		if code := model.CodeOf(err); !wait || code != model.CodeUnavailable && code != model.CodeDeadlineExceeded {
 			return f, err
 		}
 		if reason := tiercel.Message(err); reason != last && !quiet {

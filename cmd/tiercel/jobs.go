@@ -1,26 +1,23 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
 
 func (a *app) jobsCommand() *command {
 	var (
-		r           remote
 		w           watch
 		kind, state string
 		all         bool
 	)
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "jobs [ID]",
 		Short: "Show what the cluster does in the background, and steer it",
 		Long: `Lists the active jobs, and ended jobs that had to skip items. --all, --kind or --state adds
@@ -35,40 +32,35 @@ exit status is 1 when one was cancelled or had to leave something out.`,
   tiercel jobs pause 4711
   tiercel jobs --output json | jq '.jobs[].progress.percent'`,
 		Args: wantArgs(0, 1, "one ID"),
-		RunE: func(c *command, args []string) error {
-			if err := w.check(); err != nil {
+	}, func(c *command, r *remote, args []string) error {
+		if err := w.check(); err != nil {
+			return err
+		}
+		id := ""
+		if len(args) == 1 {
+			id = args[0]
+		}
+		if (w.on || id != "") && kind+state != "" {
+			return usagef("--kind and --state filter the list; they cannot be used with an ID or --watch")
+		}
+		if id != "" {
+			if err := checkJobID(id); err != nil {
 				return err
 			}
-			id := ""
-			if len(args) == 1 {
-				id = args[0]
-			}
-			if (w.on || id != "") && kind+state != "" {
-				return &usageError{
-					err: errors.New("--kind and --state filter the list; they cannot be used with an ID or --watch"),
-				}
-			}
-			if id != "" {
-				if err := checkJobID(id); err != nil {
-					return err
-				}
-			}
-			if err := errors.Join(oneOf("kind", kind, messages.JobKind_value, messages.JobKind_name),
-				oneOf("state", state, messages.JobState_value, messages.JobState_name)); err != nil {
-				return &usageError{err: err}
-			}
-			switch {
-			case w.on:
-				return a.watchJobs(c, &r, &w, id)
-			case id != "":
-				return a.showJob(c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Job, error) {
-					return conn.Job(ctx, id)
-				})
-			}
-			return a.listJobs(c, &r, kind, state, all || kind+state != "")
-		},
-	}
-	r.addTo(cmd.Flags())
+		}
+		if err := errors.Join(oneOf("kind", kind, wordsOf(messages.JobKind_name)),
+			oneOf("state", state, wordsOf(messages.JobState_name))); err != nil {
+			return &usageError{err: err}
+		}
+		switch {
+		case w.on:
+			return a.watchJobs(c, r, &w, id)
+		case id != "":
+			one, err := r.conn.Job(r.keepRaw(c), id)
+			return a.showJob(r, one, err)
+		}
+		return a.listJobs(c, r, kind, state, all || kind+state != "")
+	})
 	w.addTo(cmd.Flags())
 	cmd.Flags().StringVar(&kind, "kind", "", "only of this `KIND`: "+strings.Join(wordsOf(messages.JobKind_name), ", "))
 	cmd.Flags().BoolVar(&all, "all", false, "include finished jobs")
@@ -83,11 +75,9 @@ exit status is 1 when one was cancelled or had to leave something out.`,
 }
 
 func (a *app) listJobs(c *command, r *remote, kind, state string, all bool) error {
-	list, raw, err := fetch(a, c, r, func(ctx context.Context, conn *tiercel.Client) (api.JobList, error) {
-		return conn.Jobs(ctx, kind, state)
-	})
+	list, err := r.conn.Jobs(r.keepRaw(c), kind, state)
 	if err != nil || r.output == "json" {
-		return a.orJSON(raw, err)
+		return a.orJSON(r, err)
 	}
 	if list.Unchecked {
 		problem{
@@ -117,49 +107,43 @@ func (a *app) listJobs(c *command, r *remote, kind, state string, all bool) erro
 	return nil
 }
 
-// showJob prints the job that ask returns.
-func (a *app) showJob(c *command, r *remote, ask func(context.Context, *tiercel.Client) (api.Job, error)) error {
-	one, raw, err := fetch(a, c, r, ask)
+// showJob prints a job, or returns the error of the call that asked for it.
+func (a *app) showJob(r *remote, one api.Job, err error) error {
 	if err != nil || r.output == "json" {
-		return a.orJSON(raw, err)
+		return a.orJSON(r, err)
 	}
 	return (*job)(&one).print(a.stdout)
 }
 
 func (a *app) changeJobCommand(verb, short string) *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:     verb + " ID",
 		Short:   short,
 		Long:    short + ".\n'tiercel jobs' lists the IDs.",
 		Example: "  tiercel jobs " + verb + " 4711",
 		Args:    wantArgs(1, 1, "one ID"),
-		RunE: func(c *command, args []string) error {
-			if err := checkJobID(args[0]); err != nil {
-				return err
-			}
-			return a.showJob(c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Job, error) {
-				return conn.ChangeJob(ctx, args[0], verb)
-			})
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, args []string) error {
+		if err := checkJobID(args[0]); err != nil {
+			return err
+		}
+		one, err := r.conn.ChangeJob(r.keepRaw(c), args[0], verb)
+		return a.showJob(r, one, err)
+	})
 }
 
 func checkJobID(id string) error {
 	if n, err := strconv.ParseUint(id, 10, 64); err != nil || n == 0 {
-		return &usageError{err: fmt.Errorf("the ID %q is not the number of a job; 'tiercel jobs' lists them", id)}
+		return usagef("the ID %q is not the number of a job; 'tiercel jobs' lists them", id)
 	}
 	return nil
 }
 
-// oneOf checks a flag that takes a name of an enumeration in lower case, or nothing.
-func oneOf(flag, text string, values map[string]int32, names map[int32]string) error {
-	if text == "" || values[strings.ToUpper(text)] != 0 && text == strings.ToLower(text) {
+// oneOf checks a flag that takes one of some words, or nothing.
+func oneOf(flag, text string, words []string) error {
+	if text == "" || slices.Contains(words, text) {
 		return nil
 	}
-	return fmt.Errorf("--%s %q is none of %s", flag, text, strings.Join(wordsOf(names), ", "))
+	return fmt.Errorf("--%s %q is none of %s", flag, text, strings.Join(words, ", "))
 }
 
 // wordsOf lists the values of an enum of messages as they are written in a flag.

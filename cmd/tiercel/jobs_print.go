@@ -1,11 +1,10 @@
 package main
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	tiercel "tiercel/clients/go"
@@ -77,8 +76,7 @@ func seconds(s float64) string {
 }
 
 func printJobs(out io.Writer, jobs []job) error {
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE")
+	t := newTable(out, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE")
 	for _, j := range jobs {
 		of, speed, left := j.Subject, "", ""
 		if j.Tier != 0 {
@@ -132,8 +130,7 @@ func (j *job) next() string {
 }
 
 func printMoves(out io.Writer, moves []api.Move) error {
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "VOLUME\tFROM\tTO\tSIZE\tWHY")
+	t := newTable(out, "VOLUME\tFROM\tTO\tSIZE\tWHY")
 	for _, m := range moves {
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.VolumeID, orDash(m.From), orDash(m.To),
 			config.FormatBytes(m.Bytes), m.Why)
@@ -141,12 +138,7 @@ func printMoves(out io.Writer, moves []api.Move) error {
 	return t.Flush()
 }
 
-func orDash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
-}
+func orDash(text string) string { return cmp.Or(text, "-") }
 
 // plan formats the result of a dry run.
 type plan api.Plan
@@ -185,16 +177,16 @@ func printWarnings(out io.Writer, warnings []string) {
 }
 
 // started prints the answer of a request that starts a job, and watches that if asked to.
-func (a *app) started(c *command, r *remote, w *watch, answer tiercel.Started, raw json.RawMessage) error {
+func (a *app) started(c *command, r *remote, w *watch, answer tiercel.Started, err error) error {
 	j := (*job)(answer.Job)
 	switch {
-	case j != nil && w.on:
+	case err == nil && j != nil && w.on:
 		if r.output != "json" {
 			printWarnings(a.stdout, j.Warnings)
 		}
 		return a.watchJobs(c, r, w, j.JobID)
-	case r.output == "json":
-		return a.printJSON(raw)
+	case err != nil || r.output == "json":
+		return a.orJSON(r, err)
 	case j != nil:
 		fmt.Fprintf(a.stdout, "%s\n'tiercel jobs %s --watch' shows its progress\n", j.line(), j.JobID)
 		printWarnings(a.stdout, j.Warnings)
@@ -210,12 +202,10 @@ func parseRate(flag, text string) (int64, error) {
 	}
 	n, err := config.ParseRate(text)
 	if err != nil {
-		return 0, &usageError{err: fmt.Errorf("--%s: %w", flag, err)}
+		return 0, usagef("--%s: %w", flag, err)
 	}
 	if n == 0 {
-		return 0, &usageError{
-			err: fmt.Errorf("--%s must be greater than zero; leave it out for the cluster's own limit", flag),
-		}
+		return 0, usagef("--%s must be greater than zero; leave it out for the cluster's own limit", flag)
 	}
 	return n, nil
 }

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	tiercel "tiercel/clients/go"
 )
@@ -49,31 +47,24 @@ func (a *app) startCommand(
 	start func(ctx context.Context, conn *tiercel.Client, limit int64) (tiercel.Started, error),
 ) *command {
 	var (
-		r     remote
 		w     watch
 		limit string
 	)
 	cmd.Args = wantArgs(0, 0, "")
-	cmd.RunE = func(c *command, _ []string) error {
+	a.clientVerb(cmd, func(c *command, r *remote, _ []string) error {
 		if err := w.check(); err != nil {
 			return err
 		}
 		if dryRun != nil && *dryRun && w.on {
-			return &usageError{err: errors.New("--dry-run starts nothing that --watch could follow")}
+			return usagef("--dry-run starts nothing that --watch could follow")
 		}
 		rate, err := parseRate("limit", limit)
 		if err != nil {
 			return err
 		}
-		answer, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (tiercel.Started, error) {
-			return start(ctx, conn, rate)
-		})
-		if err != nil {
-			return err
-		}
-		return a.started(c, &r, &w, answer, raw)
-	}
-	r.addTo(cmd.Flags())
+		answer, err := start(r.keepRaw(c), r.conn, rate)
+		return a.started(c, r, &w, answer, err)
+	})
 	w.addTo(cmd.Flags())
 	if dryRun != nil {
 		cmd.Flags().BoolVar(dryRun, "dry-run", false, "only say what would move")
@@ -85,11 +76,10 @@ func (a *app) startCommand(
 
 func (a *app) drainCommand() *command {
 	var (
-		r              remote
 		w              watch
 		dryRun, cancel bool
 	)
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "drain WORKER",
 		Short: "Empty a worker, so that it can be taken away",
 		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
@@ -99,36 +89,24 @@ take new content again; moved copies do not move back.`,
   tiercel drain n-0123456789abcdef --watch
   tiercel drain n-0123456789abcdef --cancel`,
 		Args: wantArgs(1, 1, "one WORKER"),
-		RunE: func(c *command, args []string) error {
-			if err := w.check(); err != nil {
-				return err
-			}
-			if dryRun && cancel || (dryRun || cancel) && w.on {
-				return &usageError{err: errors.New("only one of --dry-run, --cancel and --watch can be given")}
-			}
-			answer, raw, err := fetch(a, c, &r,
-				func(ctx context.Context, conn *tiercel.Client) (tiercel.Started, error) {
-					if cancel {
-						ended, err := conn.CancelDrain(ctx, args[0])
-						return tiercel.Started{Job: ended}, err
-					}
-					return conn.Drain(ctx, args[0], dryRun)
-				})
-			switch {
-			case err != nil:
-				return err
-			case !cancel:
-				return a.started(c, &r, &w, answer, raw)
-			case r.output == "json" && raw != nil:
-				return a.printJSON(raw)
-			case r.output == "json":
-				return a.printJSON(map[string]any{"worker_id": args[0], "draining": false})
-			}
-			_, err = fmt.Fprintf(a.stdout, "%s takes new content again\n", args[0])
+	}, func(c *command, r *remote, args []string) error {
+		if err := w.check(); err != nil {
 			return err
-		},
-	}
-	r.addTo(cmd.Flags())
+		}
+		if dryRun && cancel || (dryRun || cancel) && w.on {
+			return usagef("only one of --dry-run, --cancel and --watch can be given")
+		}
+		if !cancel {
+			answer, err := r.conn.Drain(r.keepRaw(c), args[0], dryRun)
+			return a.started(c, r, &w, answer, err)
+		}
+		_, err := r.conn.CancelDrain(r.keepRaw(c), args[0])
+		if err != nil || r.output == "json" && r.raw != nil {
+			return a.orJSON(r, err)
+		}
+		return a.printResult(r.output, map[string]any{"worker_id": args[0], "draining": false},
+			"%s takes new content again\n", args[0])
+	})
 	w.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would move, and what is in the way")
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "let it take new content again")

@@ -131,14 +131,14 @@ func TestJobBar_ShowsTheSumOfTheJobs(t *testing.T) {
 	v := &watchView{a: &app{stdout: &out}, bar: newJobBar(&out), lastPrinted: map[string]string{}}
 	var j job
 	require.NoError(t, json.Unmarshal([]byte(aJob("running", "1024")), &j))
-	require.NoError(t, v.job(&j, nil))
+	require.NoError(t, v.job(&j))
 	v.draw([]job{j})
 	assert.Contains(t, out.String(), "drain 9 of n-1 running")
 	assert.Contains(t, out.String(), "1.0/4.0 KiB")
 	v.draw([]job{j, j})
 	assert.Contains(t, out.String(), "2 jobs")
 	j.State = "done"
-	require.NoError(t, v.job(&j, nil))
+	require.NoError(t, v.job(&j))
 	v.finish()
 	assert.Contains(t, out.String(), "drain 9 of n-1: done")
 }

@@ -4,10 +4,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"time"
 
 	"tiercel/cluster/access"
-	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/tokens"
 )
 
@@ -27,16 +25,15 @@ Without --auth-tokens there is one key: access key tiercel, secret key tiercel.`
   tiercel key list
   tiercel key revoke backup`,
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			return &usageError{err: errors.New("a verb is missing"), hint: c.UsageString()}
-		},
+		RunE: missingVerb,
 	}
 	cmd.AddCommand(a.createKeyCommand(), a.listKeysCommand(), a.revokeKeyCommand())
 	return cmd
 }
 
 func (a *app) createKeyCommand() *command {
-	var file, expires, output, role string
+	var file, output string
+	var f entryFlags
 	var k access.Key
 	cmd := &command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
@@ -47,22 +44,10 @@ lines that a shell can set as variables of its environment.`,
   tiercel key create --name ci --role read-only --cluster --expires 90d --output json`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
+			if err := f.complete(&k.Entry, "key"); err != nil {
 				return err
 			}
-			k.Role = model.Role(role)
 			var err error
-			if k.Expires, err = parseExpiry(expires, time.Now()); err != nil {
-				return &usageError{err: fmt.Errorf("--expires: %w", err)}
-			}
-			switch {
-			case k.Name == "":
-				return &usageError{err: errors.New("give the key a --name, which goes into logs")}
-			case (k.Tenant != "") == k.Cluster:
-				return &usageError{
-					err: errors.New("give either --tenant TENANT, to bind the key to one tenant, or --cluster"),
-				}
-			}
 			if k.Access, k.Secret, err = access.NewKey(rand.Reader); err != nil {
 				return err
 			}
@@ -83,15 +68,10 @@ lines that a shell can set as variables of its environment.`,
 			return err
 		},
 	}
-	flags := cmd.Flags()
-	addTokenFile(flags, &file)
-	flags.StringVar(&k.Name, "name", "", "`NAME` of the key in logs; unique in the file")
-	flags.StringVar(&role, "role", "", "`ROLE`: read-only, read-write or admin")
-	flags.StringVar(&k.Tenant, "tenant", "", "bound to this `TENANT`")
-	flags.BoolVar(&k.Cluster, "cluster", false, "bound to the cluster: the files of the default tenant")
-	flags.StringVar(&expires, "expires", "",
-		"`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
-	addOutput(flags, &output)
+	addTokenFile(cmd.Flags(), &file)
+	addOutput(cmd.Flags(), &output)
+	f.addTo(cmd.Flags(), &k.Entry, "key", "read-only, read-write or admin")
+	cmd.Flags().Lookup("cluster").Usage += ": the files of the default tenant"
 	return cmd
 }
 
@@ -109,9 +89,6 @@ func (a *app) listKeysCommand() *command {
 		Example: "  tiercel key list\n  tiercel key list --file /etc/tiercel/tokens.yaml --output json",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			table, err := tokens.Read(file)
 			if err != nil {
 				return err
@@ -143,17 +120,11 @@ func (a *app) revokeKeyCommand() *command {
 		Example: "  tiercel key revoke backup",
 		Args:    wantArgs(1, 1, "one NAME"),
 		RunE: func(_ *command, args []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			if err := tokens.RemoveKey(file, args[0]); err != nil {
 				return err
 			}
-			if output == "json" {
-				return a.printJSON(map[string]any{"name": args[0], "file": file, "revoked": true})
-			}
-			_, err := fmt.Fprintf(a.stdout, "revoked %s in %s\n", args[0], file)
-			return err
+			return a.printResult(output, map[string]any{"name": args[0], "file": file, "revoked": true},
+				"revoked %s in %s\n", args[0], file)
 		},
 	}
 	addTokenFile(cmd.Flags(), &file)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -13,7 +12,6 @@ import (
 	"os"
 	"time"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
 	"tiercel/cluster/model"
@@ -58,9 +56,6 @@ func (a *app) verifyLicenseCommand() *command {
 		Example: "  tiercel license verify license.txt",
 		Args:    wantArgs(1, 1, "one FILE"),
 		RunE: func(_ *command, args []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			text, err := a.readLicense(args[0])
 			if err != nil {
 				return err
@@ -127,28 +122,21 @@ func (l *verifiedLicense) shown() *api.License {
 }
 
 func (a *app) showLicenseCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "show",
 		Short: "Show the licence of the cluster and what it allows",
 		Long: "Shows level, end and limits of the licence in force, the features it has, and what is near its " +
 			"limit.",
 		Example: "  tiercel license show\n  tiercel license show --output json | jq .features",
 		Args:    wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			l, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.License, error) {
-				return conn.License(ctx)
-			})
-			return a.printLicense(&r, l, raw, err)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, _ []string) error {
+		l, err := r.conn.License(r.keepRaw(c))
+		return a.printLicense(r, l, err)
+	})
 }
 
 func (a *app) installLicenseCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "install FILE",
 		Short: "Install a licence in the cluster",
 		Long: `The master verifies the licence, which then applies to the whole cluster. A lower level may
@@ -156,19 +144,14 @@ be installed, too; existing workers and data stay. FILE - is standard input.`,
 		Example: "  tiercel license install license.txt\n  tiercel license issue --level standard | tiercel license " +
 			"install -",
 		Args: wantArgs(1, 1, "one FILE"),
-		RunE: func(c *command, args []string) error {
-			text, err := a.readLicense(args[0])
-			if err != nil {
-				return err
-			}
-			l, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.License, error) {
-				return conn.InstallLicense(ctx, []byte(text))
-			})
-			return a.printLicense(&r, l, raw, err)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, args []string) error {
+		text, err := a.readLicense(args[0])
+		if err != nil {
+			return err
+		}
+		l, err := r.conn.InstallLicense(r.keepRaw(c), []byte(text))
+		return a.printLicense(r, l, err)
+	})
 }
 
 func (a *app) keygenCommand() *command {
@@ -182,7 +165,7 @@ with make build LICENSE_KEY=<public key>, and sign with 'tiercel license issue -
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
 			if out == "" {
-				return &usageError{err: errors.New("--out FILE is missing")}
+				return usagef("--out FILE is missing")
 			}
 			public, private, err := ed25519.GenerateKey(rand.Reader)
 			if err != nil {
@@ -272,12 +255,10 @@ func developmentText(level, file string) (string, error) {
 		_, err = keys.Verify(string(text))
 		return string(text), err
 	case !license.Level(level).Known():
-		return "", &usageError{err: fmt.Errorf("--license-level %q is none of %s", level, levelList("and"))}
+		return "", usagef("--license-level %q is none of %s", level, levelList("and"))
 	case !keys.Development():
-		return "", &usageError{
-			err: errors.New("this program was built with a release key and takes no development licences; " +
-				"name a licence with --license FILE"),
-		}
+		return "", usagef("this program was built with a release key and takes no development licences; " +
+			"name a licence with --license FILE")
 	}
 	return signed.Develop(license.Level(level), time.Now())
 }

@@ -70,9 +70,9 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	l := &i.licence
 	switch {
 	case i.level == "":
-		return "", &usageError{err: fmt.Errorf("--level LEVEL is missing: %s", levelList("or"))}
+		return "", usagef("--level LEVEL is missing: %s", levelList("or"))
 	case i.end != "" && validGiven:
-		return "", &usageError{err: errors.New("--expires and --valid-for both set the expiry; give one of them")}
+		return "", usagef("--expires and --valid-for both set the expiry; give one of them")
 	}
 	var err error
 	l.Level, l.Issued = license.Level(i.level), now
@@ -90,9 +90,7 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	}
 	l.Expires = l.Expires.UTC().Truncate(time.Second)
 	if most := license.Of(l.Facts()).MaxWorkers(); l.MaxWorkers > 0 && most != l.MaxWorkers {
-		return "", &usageError{
-			err: fmt.Errorf("--max-workers %d is not below what the level %s has", l.MaxWorkers, i.level),
-		}
+		return "", usagef("--max-workers %d is not below what the level %s has", l.MaxWorkers, i.level)
 	}
 	key := signed.DevelopmentKey()
 	if i.keyFile != "" {
@@ -126,10 +124,8 @@ func readMoment(flag, text string, days int) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return t, &usageError{
-			err: fmt.Errorf("%s %q is not a time such as 2027-12-31T00:00:00Z, nor a date such as 2027-12-31", flag,
-				text),
-		}
+		return t, usagef("%s %q is not a time such as 2027-12-31T00:00:00Z, nor a date such as 2027-12-31", flag,
+			text)
 	}
 	return t, nil
 }

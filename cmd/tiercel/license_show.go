@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -10,9 +9,9 @@ import (
 	"tiercel/httpapi/api"
 )
 
-func (a *app) printLicense(r *remote, l api.License, raw json.RawMessage, err error) error {
+func (a *app) printLicense(r *remote, l api.License, err error) error {
 	if err != nil || r.output == "json" {
-		return a.orJSON(raw, err)
+		return a.orJSON(r, err)
 	}
 	_, err = io.WriteString(a.stdout, licenseTable(&l, true))
 	return err
@@ -45,9 +44,7 @@ func expires(d *api.License) string {
 // licenseTable formats a licence. It includes the number of workers only if ofCluster is set.
 func licenseTable(d *api.License, ofCluster bool) string {
 	var b strings.Builder
-	row := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "%-12s %s\n", name, fmt.Sprintf(format, args...))
-	}
+	row := rowPrinter(&b, 12)
 	row("level", "%s", d.Level)
 	row("state", "%s", d.State)
 	if d.ID != nil {

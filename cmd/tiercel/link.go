@@ -3,12 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
 )
@@ -43,37 +40,24 @@ To move the writes while both clusters run, use 'switch'. If the source is lost,
 // linkRun is one run of a verb about a link.
 type linkRun struct {
 	*app
-	remote
-	conn *tiercel.Client
+	*remote
 	name string
 }
 
 // linkVerb completes a verb whose argument is the name of a link.
 func (a *app) linkVerb(cmd *command, run func(context.Context, *linkRun) error) *command {
-	r := &linkRun{app: a}
-	r.addTo(cmd.Flags())
 	cmd.Args = wantArgs(1, 1, "one LINK")
-	cmd.RunE = func(c *command, args []string) (err error) {
-		if r.conn, err = a.connect(c, &r.remote); err != nil {
-			return err
-		}
-		defer r.conn.Close()
-		r.name = args[0]
-		return run(c.Context(), r)
-	}
-	return cmd
+	return a.clientVerb(cmd, func(c *command, r *remote, args []string) error {
+		return run(c.Context(), &linkRun{a, r, args[0]})
+	})
 }
 
 // result prints an answer as JSON, or else its description. If there is an error it only returns that.
 func (r *linkRun) result(answer any, description string, err error) error {
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case r.output == "json":
-		return r.printJSON(answer)
 	}
-	_, err = fmt.Fprintln(r.stdout, description)
-	return err
+	return r.printResult(r.output, answer, "%s\n", description)
 }
 
 func (r *linkRun) show(l api.Link, err error) error { return r.result(l, describeLink(l), err) }
@@ -95,7 +79,7 @@ func (f *linkFlags) addTo(cmd *command) {
 func (f *linkFlags) rate() (int64, error) {
 	rate, err := config.ParseRate(cmp.Or(f.limit, "0"))
 	if err != nil {
-		return 0, &usageError{err: fmt.Errorf("--limit: %w", err)}
+		return 0, usagef("--limit: %w", err)
 	}
 	return rate, nil
 }
@@ -125,10 +109,10 @@ Give it to every node of this cluster in the file of 'tiercel server --link-secr
   tiercel link add models --endpoints http://127.0.0.1:9880 --prefix /models/ --mode two_way --dry-run`,
 	}, func(ctx context.Context, r *linkRun) (err error) {
 		if len(f.endpoints) == 0 {
-			return &usageError{err: errors.New("give --endpoints: the URLs of nodes of the other cluster")}
+			return usagef("give --endpoints: the URLs of nodes of the other cluster")
 		}
 		if asked.Mode != "one_way" && asked.Mode != "two_way" {
-			return &usageError{err: fmt.Errorf("--mode %q is neither one_way nor two_way", asked.Mode)}
+			return usagef("--mode %q is neither one_way nor two_way", asked.Mode)
 		}
 		if asked.Limit, err = f.rate(); err != nil {
 			return err
@@ -179,7 +163,7 @@ the link was added. For other directories or another mode, remove the link and a
 			change.TokenName = &f.tokenName
 		}
 		if len(change.Endpoints) == 0 && change.Limit == nil && change.TokenName == nil {
-			return &usageError{err: errors.New("give --limit, --endpoints or --token-name")}
+			return usagef("give --limit, --endpoints or --token-name")
 		}
 		return r.show(r.conn.SetLink(ctx, r.name, change))
 	})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	tiercel "tiercel/clients/go"
@@ -14,25 +13,19 @@ import (
 )
 
 func (a *app) listLinksCommand(cmd *command) *command {
-	var r remote
-	r.addTo(cmd.Flags())
 	cmd.Args = wantArgs(0, 0, "")
-	cmd.RunE = func(c *command, _ []string) error {
-		list, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.LinkList, error) {
-			return conn.Links(ctx)
-		})
+	return a.clientVerb(cmd, func(c *command, r *remote, _ []string) error {
+		list, err := r.conn.Links(r.keepRaw(c))
 		if err != nil || r.output == "json" {
-			return a.orJSON(raw, err)
+			return a.orJSON(r, err)
 		}
-		t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(t, "LINK\tSTATE\tROLE\tLAG\tBACKLOG\tHELD\tCONFLICTS\tTENANT\tDIRECTORIES")
+		t := newTable(a.stdout, "LINK\tSTATE\tROLE\tLAG\tBACKLOG\tHELD\tCONFLICTS\tTENANT\tDIRECTORIES")
 		for _, l := range list.Links {
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", l.Name, l.State, l.Role, tenths(l.LagSeconds),
 				describeAmount(l.Backlog), l.Held, l.Conflicts, l.Tenant, strings.Join(l.Prefixes, " "))
 		}
 		return t.Flush()
-	}
-	return cmd
+	})
 }
 
 func (a *app) showLinkCommand() *command {
@@ -130,20 +123,17 @@ against a change in the other cluster: copy it back if you want it, then delete 
 paths are those of the link's tenant: with an admin's token, give get and rm --tenant.`,
 		Example: "  tiercel link files west\n  tiercel link files west --state conflict",
 	}, func(ctx context.Context, r *linkRun) error {
-		files := []api.LinkFile{}
-		for cursor, more := "", true; more; {
+		files, err := collect(tiercel.Pages(func(cursor string) ([]api.LinkFile, string, error) {
 			page, err := r.conn.LinkFiles(ctx, r.name, state, cursor)
-			if err != nil {
-				return err
-			}
-			files = append(files, page.Files...)
-			cursor, more = page.NextCursor, page.NextCursor != "" && page.NextCursor != cursor
+			return page.Files, page.NextCursor, err
+		}))
+		if err != nil {
+			return err
 		}
 		if r.output == "json" || len(files) == 0 {
 			return r.result(api.LinkFileList{Files: files}, "none in this cluster; the other one has its own list", nil)
 		}
-		t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(t, "STATE\tSIZE\tPATH\tREASON")
+		t := newTable(a.stdout, "STATE\tSIZE\tPATH\tREASON")
 		for _, f := range files {
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.State, config.FormatBytes(f.SizeBytes), f.Path, f.Reason)
 		}

@@ -16,11 +16,10 @@ import (
 
 func (a *app) lsCommand() *command {
 	var (
-		r               remote
 		long, recursive bool
 		limit           int64
 	)
-	cmd := &command{
+	cmd := a.tenantVerb(&command{
 		Use:   "ls [PATH]",
 		Short: "List files",
 		Long: `Lists the file PATH and what is in the directory PATH, in byte order; without
@@ -33,29 +32,21 @@ for a file, {"prefix":…} for a directory.`,
   tiercel ls -l '/datasets/2026-*'
   tiercel ls -r --output json / | jq .size_bytes`,
 		Args: wantArgs(0, 1, "one PATH"),
-		RunE: func(c *command, args []string) error {
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			if limit < 0 {
-				return &usageError{err: fmt.Errorf("--limit %d must not be negative", limit)}
-			}
-			l := lister{conn: conn, long: long, json: r.output == "json", limit: limit, out: bufio.NewWriter(a.stdout)}
-			path := "/"
-			if len(args) == 1 {
-				path = args[0]
-			}
-			entries, err := l.choose(c, path, recursive)
-			if err != nil {
-				return err
-			}
-			return errors.Join(l.print(entries), l.out.Flush())
-		},
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
+	}, func(c *command, r *remote, args []string) error {
+		if limit < 0 {
+			return usagef("--limit %d must not be negative", limit)
+		}
+		l := lister{conn: r.conn, long: long, json: r.output == "json", limit: limit, out: bufio.NewWriter(a.stdout)}
+		path := "/"
+		if len(args) == 1 {
+			path = args[0]
+		}
+		entries, err := l.choose(c, path, recursive)
+		if err != nil {
+			return err
+		}
+		return errors.Join(l.print(entries), l.out.Flush())
+	})
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "tier, size, time and version too")
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "everything below, not only the next level")
 	cmd.Flags().Int64Var(&limit, "limit", 0, "end after `N` entries; 0: all")

@@ -65,7 +65,13 @@ func (a *app) run(ctx context.Context, args []string) int {
 	root := a.rootCommand()
 	root.SetArgs(args)
 	began := false
-	root.PersistentPreRun = func(c *command, _ []string) { began = true }
+	root.PersistentPreRunE = func(c *command, _ []string) error {
+		began = true
+		if output := c.Flags().Lookup("output"); output != nil {
+			return checkOutput(output.Value.String())
+		}
+		return nil
+	}
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitDone

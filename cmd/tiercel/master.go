@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	tiercel "tiercel/clients/go"
@@ -14,43 +12,36 @@ import (
 )
 
 func (a *app) masterCommand() *command {
-	var r remote
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "master",
 		Short: "Show the master and the candidates to succeed it",
 		Long: `Shows the node that leads the cluster, since when, and the candidates to succeed it, ranked
 by health, licence, disk and room.`,
 		Example: "  tiercel master\n  tiercel master promote n-0123456789abcdef",
 		Args:    wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			m, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Master, error) {
-				return conn.Master(ctx)
-			})
-			if err != nil || r.output == "json" {
-				return a.orJSON(raw, err)
-			}
-			fmt.Fprintf(a.stdout,
-				"master     %s at %s, epoch %s since %s\n", m.WorkerID, m.Address, m.Epoch, orUnknown(text(m.Since)))
-			if m.Promoted {
-				fmt.Fprintln(a.stdout, "promoted   by an operator: it stays master, though others are better, "+
-					"until it fails or another is promoted")
-			}
-			t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-			fmt.Fprintln(t, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE")
-			for _, k := range m.Candidates {
-				fmt.Fprintf(t, "%d\t%s\t%.2f\t%s\n", k.Rank, k.WorkerID, k.Score, strings.TrimSpace(k.Refusal))
-			}
-			return t.Flush()
-		},
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, _ []string) error {
+		m, err := r.conn.Master(r.keepRaw(c))
+		if err != nil || r.output == "json" {
+			return a.orJSON(r, err)
+		}
+		fmt.Fprintf(a.stdout,
+			"master     %s at %s, epoch %s since %s\n", m.WorkerID, m.Address, m.Epoch, orUnknown(text(m.Since)))
+		if m.Promoted {
+			fmt.Fprintln(a.stdout, "promoted   by an operator: it stays master, though others are better, "+
+				"until it fails or another is promoted")
+		}
+		t := newTable(a.stdout, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE")
+		for _, k := range m.Candidates {
+			fmt.Fprintf(t, "%d\t%s\t%.2f\t%s\n", k.Rank, k.WorkerID, k.Score, strings.TrimSpace(k.Refusal))
+		}
+		return t.Flush()
+	})
 	cmd.AddCommand(a.promoteCommand())
 	return cmd
 }
 
 func (a *app) promoteCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "promote WORKER",
 		Short: "Hand the lead to a worker, or say why not",
 		Long: `Hands the lead to a voter whose log has caught up, or says why it cannot. Writes under way
@@ -61,34 +52,21 @@ or less than 5 % free, or another worker is promoted. To let the best worker lea
 promote the candidate of rank 0.`,
 		Example: "  tiercel master promote n-0123456789abcdef",
 		Args:    wantArgs(1, 1, "one WORKER"),
-		RunE: func(c *command, args []string) error {
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			var raw json.RawMessage
-			p, err := conn.Promote(tiercel.KeepRaw(c.Context(), &raw), args[0])
-			if err != nil {
-				return err
-			}
-			said := args[0] + " is already the master"
-			if !p.Already {
-				m, err := awaitMaster(c.Context(), conn, args[0])
-				if err != nil {
-					return err
-				}
-				said = fmt.Sprintf("%s leads, epoch %s since %s", m.WorkerID, m.Epoch, orUnknown(text(m.Since)))
-			}
-			if r.output == "json" {
-				return a.printJSON(raw)
-			}
-			_, err = fmt.Fprintln(a.stdout, said)
+	}, func(c *command, r *remote, args []string) error {
+		p, err := r.conn.Promote(r.keepRaw(c), args[0])
+		if err != nil {
 			return err
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+		}
+		said := args[0] + " is already the master"
+		if !p.Already {
+			m, err := awaitMaster(c.Context(), r.conn, args[0])
+			if err != nil {
+				return err
+			}
+			said = fmt.Sprintf("%s leads, epoch %s since %s", m.WorkerID, m.Epoch, orUnknown(text(m.Since)))
+		}
+		return a.printResult(r.output, r.raw, "%s\n", said)
+	})
 }
 
 // awaitMaster waits until the worker id is master. During the handover no master answers.

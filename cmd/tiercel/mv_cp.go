@@ -9,14 +9,13 @@ import (
 )
 
 func (a *app) relocateCommand(isCopy bool) *command {
-	var r remote
 	o := transfer.RelocateOptions{Copy: isCopy}
 	verb, does, third, past := "mv", "Move", "Moves", "moved"
 	tier := "The tier stays as it is. "
 	if isCopy {
 		verb, does, third, past, tier = "cp", "Copy", "Copies", "copied", ""
 	}
-	cmd := &command{
+	cmd := a.tenantVerb(&command{
 		Use:   verb + " FROM TO",
 		Short: does + " files on the server",
 		Long: fmt.Sprintf(`%s the file FROM to the path TO on the server; with -r everything below FROM,
@@ -28,27 +27,19 @@ arrives in it under its own name. With -r a FROM that ends in / has no own name:
   tiercel %[1]s /models/a.bin /projects/x/
   tiercel %[1]s -r /datasets/v1/ /datasets/old`, verb),
 		Args: wantArgs(2, 2, "FROM and TO"),
-		RunE: func(c *command, args []string) error {
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			o.Jobs = r.jobs
-			sum, err := transfer.Relocate(c.Context(), conn, args[0], args[1], o)
-			if err != nil {
-				return err
-			}
-			if !o.Overwrite && r.output != "json" &&
-				slices.ContainsFunc(sum.Failed, func(f transfer.Failure) bool { return f.Code == model.CodeConflict }) {
-				defer fmt.Fprintln(a.stderr, "tiercel: --overwrite replaces what is at TO")
-			}
-			return a.report(&r, past, false, sum)
-		},
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
-	r.addJobs(cmd.Flags())
+	}, func(c *command, r *remote, args []string) error {
+		o.Jobs = r.jobs
+		sum, err := transfer.Relocate(c.Context(), r.conn, args[0], args[1], o)
+		if err != nil {
+			return err
+		}
+		if !o.Overwrite && r.output != "json" &&
+			slices.ContainsFunc(sum.Failed, func(f transfer.Failure) bool { return f.Code == model.CodeConflict }) {
+			defer fmt.Fprintln(a.stderr, "tiercel: --overwrite replaces what is at TO")
+		}
+		return a.report(r, past, false, sum)
+	})
+	addJobs(cmd.Flags())
 	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below FROM")
 	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace existing files at TO")
 	return cmd

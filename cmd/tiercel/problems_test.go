@@ -39,7 +39,21 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 		cl := newCLI(t)
 		cl.server.Say("GET /cluster/status", said(c.status))
 		cl.server.Say("GET /cluster/workers", said(workers))
-		assert.Equal(t, c.want, firstLines(cl.must("status"), strings.Count(c.want, "\n")+1))
+		assert.Equal(t, c.want, firstLines(cl.run("status").stdout, strings.Count(c.want, "\n")+1))
+	}
+}
+
+func TestStatus_FailsAfterPrintingIfThereIsNoMaster(t *testing.T) {
+	for state, want := range map[string]int{
+		"healthy": exitDone, "degraded": exitDone, "read_only": exitDone, "no_master": exitFailed,
+	} {
+		for _, output := range []string{"table", "json"} {
+			c := newCLI(t)
+			c.server.Say("GET /cluster/status", said(`{"state":"`+state+`"}`))
+			o := c.run("status", "--output", output)
+			assert.Equal(t, want, o.status, "exit status for %s as %s", state, output)
+			assert.Contains(t, o.stdout, state)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -10,13 +9,12 @@ import (
 
 func (a *app) putCommand() *command {
 	var (
-		r      remote
 		tier   string
 		meta   []string
 		follow bool
 		force  bool
 	)
-	cmd := &command{
+	cmd := a.tenantVerb(&command{
 		Use:   "put SRC… DST",
 		Short: "Store files and whole directories",
 		Long: `Stores local files, or directories with everything below them, at the path DST.
@@ -40,33 +38,25 @@ Modes and times are kept for 'tiercel get'. The content type follows from the na
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…
   pg_dump mydb | tiercel put - /projects/backup.sql --tier 1 --meta host=db1`,
 		Args: wantArgs(2, -1, "SRC and DST"),
-		RunE: func(c *command, args []string) error {
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			o := transfer.PutOptions{Jobs: r.jobs, Follow: follow, Force: force, Stdin: a.stdin}
-			if o.Tier, err = parseTier(tier); err != nil {
-				return err
-			}
-			if o.Meta, err = parseMeta(meta); err != nil {
-				return err
-			}
-			progress, stop := a.watchProgress(r.quiet, "storing")
-			o.Progress = progress
-			sum, err := transfer.Put(c.Context(), conn, args[:len(args)-1], args[len(args)-1], o)
-			stop()
-			if err != nil {
-				return err
-			}
-			return a.report(&r, "stored", true, sum)
-		},
-	}
+	}, func(c *command, r *remote, args []string) (err error) {
+		o := transfer.PutOptions{Jobs: r.jobs, Follow: follow, Force: force, Stdin: a.stdin}
+		if o.Tier, err = parseTier(tier); err != nil {
+			return err
+		}
+		if o.Meta, err = parseMeta(meta); err != nil {
+			return err
+		}
+		progress, stop := a.watchProgress(r.quiet, "storing")
+		o.Progress = progress
+		sum, err := transfer.Put(c.Context(), r.conn, args[:len(args)-1], args[len(args)-1], o)
+		stop()
+		if err != nil {
+			return err
+		}
+		return a.report(r, "stored", true, sum)
+	})
 	flags := cmd.Flags()
-	r.addTo(flags)
-	aboutFiles(flags)
-	r.addJobs(flags)
+	addJobs(flags)
 	flags.StringVar(&tier, "tier", "",
 		"`TIER` of the files: 1 or critical, 2 or important, 3 or rebuildable (default: by path)")
 	flags.StringArrayVar(&meta, "meta", nil, "`NAME=VALUE` kept with every file; may be repeated")
@@ -82,25 +72,21 @@ func parseMeta(pairs []string) (map[string]string, error) {
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || !isMetaName(name) {
-			return nil, &usageError{
-				err: fmt.Errorf("--meta %q is not NAME=VALUE with a name of letters, digits, - and _", pair),
-			}
+			return nil, usagef("--meta %q is not NAME=VALUE with a name of letters, digits, - and _", pair)
 		}
 		if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
-			return nil, &usageError{err: fmt.Errorf("--meta %s: the value may have printable ASCII only", name)}
+			return nil, usagef("--meta %s: the value may have printable ASCII only", name)
 		}
 		name = strings.ToLower(name)
 		if _, twice := meta[name]; twice {
-			return nil, &usageError{err: fmt.Errorf("--meta %s is given twice", name)}
+			return nil, usagef("--meta %s is given twice", name)
 		}
 		meta[name] = value
 		total += len(name) + len(value)
 	}
 	if len(meta) > model.MaxMetaEntries || total > model.MaxMetaBytes {
-		return nil, &usageError{
-			err: fmt.Errorf("--meta: at most %d entries of %d bytes together are kept", model.MaxMetaEntries,
-				model.MaxMetaBytes),
-		}
+		return nil, usagef("--meta: at most %d entries of %d bytes together are kept", model.MaxMetaEntries,
+			model.MaxMetaBytes)
 	}
 	return meta, nil
 }

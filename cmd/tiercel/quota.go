@@ -1,11 +1,9 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strconv"
-	"text/tabwriter"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -20,8 +18,7 @@ func nothingOf(q *api.Quota) bool {
 }
 
 func (a *app) quotaCommand() *command {
-	var r remote
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "quota",
 		Short: "Limit what tenants may store, and show their usage",
 		Long: `A quota limits the total size of a tenant's files. A write that would exceed it is refused
@@ -31,16 +28,13 @@ and a write of unknown length after every 8 MiB. Without a verb, this lists all 
 		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota remove research\n" +
 			"  tiercel quota verify",
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error { return a.listQuotas(c, &r, "") },
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, _ []string) error { return a.listQuotas(c, r, "") })
 	cmd.AddCommand(a.listQuotasCommand(), a.setQuotaCommand(), a.removeQuotaCommand(), a.verifyQuotasCommand())
 	return cmd
 }
 
 func (a *app) listQuotasCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "list [TENANT]",
 		Short: "Show limits and usage of all tenants, or of one",
 		Long: `Shows every tenant that has files or a limit. If TENANT has neither, and no write under way,
@@ -49,24 +43,24 @@ reach the limit at its current trend; it is - if usage is not growing or the cur
 has too few samples.`,
 		Example: "  tiercel quota list\n  tiercel quota list research --output json",
 		Args:    wantArgs(0, 1, "one TENANT"),
-		RunE: func(c *command, args []string) error {
-			tenant := ""
-			if len(args) == 1 {
-				if err := checkTenantArgument(args[0]); err != nil {
-					return err
-				}
-				tenant = args[0]
+	}, func(c *command, r *remote, args []string) error {
+		tenant := ""
+		if len(args) == 1 {
+			if err := checkTenantArgument(args[0]); err != nil {
+				return err
 			}
-			return a.listQuotas(c, &r, tenant)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+			tenant = args[0]
+		}
+		return a.listQuotas(c, r, tenant)
+	})
 }
 
 // listQuotas prints the limits and usage of all tenants, or of one.
 func (a *app) listQuotas(c *command, r *remote, tenant string) error {
-	quotas, err := a.allQuotas(c, r, tenant)
+	quotas, err := collect(tiercel.Pages(func(cursor string) ([]api.Quota, string, error) {
+		page, err := r.conn.Quotas(c.Context(), tenant, cursor)
+		return page.Quotas, page.NextCursor, err
+	}))
 	switch {
 	case err != nil:
 		return err
@@ -80,30 +74,8 @@ func (a *app) listQuotas(c *command, r *remote, tenant string) error {
 	return printQuotas(a.stdout, quotas)
 }
 
-// allQuotas follows the pages to their end.
-func (a *app) allQuotas(c *command, r *remote, tenant string) ([]api.Quota, error) {
-	conn, err := a.connect(c, r)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	quotas := []api.Quota{}
-	for cursor := ""; ; {
-		page, err := conn.Quotas(c.Context(), tenant, cursor)
-		if err != nil {
-			return nil, err
-		}
-		quotas = append(quotas, page.Quotas...)
-		if page.NextCursor == "" || page.NextCursor == cursor {
-			return quotas, nil
-		}
-		cursor = page.NextCursor
-	}
-}
-
 func printQuotas(out io.Writer, quotas []api.Quota) error {
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "TENANT\tLIMIT\tUSED\tRESERVED\tSHARE\tFILES\tFULL")
+	t := newTable(out, "TENANT\tLIMIT\tUSED\tRESERVED\tSHARE\tFILES\tFULL")
 	for _, q := range quotas {
 		limit, share, full := "none", "-", "-"
 		if q.LimitBytes != nil {
@@ -126,14 +98,13 @@ func printQuotas(out io.Writer, quotas []api.Quota) error {
 
 func checkTenantArgument(tenant string) error {
 	if err := model.CheckTenant(tenant); err != nil {
-		return &usageError{err: fmt.Errorf("TENANT %q: %s", tenant, err.(*model.Error).Message)}
+		return usagef("TENANT %q: %s", tenant, err.(*model.Error).Message)
 	}
 	return nil
 }
 
 func (a *app) setQuotaCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "set TENANT SIZE",
 		Short: "Limit what a tenant may store",
 		Long: `Limits the bytes of a tenant's files together. A limit below what is used is allowed:
@@ -141,47 +112,38 @@ nothing is deleted, but writes that raise the usage are refused until it is belo
 The tenant need not have files yet.`,
 		Example: "  tiercel quota set research 10GiB\n  tiercel quota set default 1500000000",
 		Args:    wantArgs(2, 2, "one TENANT and one SIZE"),
-		RunE: func(c *command, args []string) error {
-			if err := checkTenantArgument(args[0]); err != nil {
-				return err
-			}
-			limit, err := config.ParseBytes(args[1])
-			if err != nil {
-				return &usageError{err: fmt.Errorf("SIZE: %w", err)}
-			}
-			return a.changeQuota(c, &r, args[0], &limit)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, args []string) error {
+		if err := checkTenantArgument(args[0]); err != nil {
+			return err
+		}
+		limit, err := config.ParseBytes(args[1])
+		if err != nil {
+			return usagef("SIZE: %w", err)
+		}
+		return a.changeQuota(c, r, args[0], &limit)
+	})
 }
 
 func (a *app) removeQuotaCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:     "remove TENANT",
 		Short:   "Take the limit of a tenant away",
 		Long:    "Takes the limit of a tenant away; its files stay. A tenant without one is left as it is.",
 		Example: "  tiercel quota remove research",
 		Args:    wantArgs(1, 1, "one TENANT"),
-		RunE: func(c *command, args []string) error {
-			if err := checkTenantArgument(args[0]); err != nil {
-				return err
-			}
-			return a.changeQuota(c, &r, args[0], nil)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, args []string) error {
+		if err := checkTenantArgument(args[0]); err != nil {
+			return err
+		}
+		return a.changeQuota(c, r, args[0], nil)
+	})
 }
 
 // changeQuota sets or removes a limit, and prints the result.
 func (a *app) changeQuota(c *command, r *remote, tenant string, limit *int64) error {
-	q, raw, err := fetch(a, c, r, func(ctx context.Context, conn *tiercel.Client) (api.Quota, error) {
-		return conn.SetQuota(ctx, tenant, limit)
-	})
+	q, err := r.conn.SetQuota(r.keepRaw(c), tenant, limit)
 	if err != nil || r.output == "json" {
-		return a.orJSON(raw, err)
+		return a.orJSON(r, err)
 	}
 	text := fmt.Sprintf("tenant %s has no limit; it uses %s\n", q.Tenant, config.FormatBytes(q.UsedBytes))
 	if q.LimitBytes != nil {
@@ -197,41 +159,31 @@ func (a *app) changeQuota(c *command, r *remote, tenant string, limit *int64) er
 }
 
 func (a *app) verifyQuotasCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "verify",
 		Short: "Add up every file and compare with the recorded usage",
 		Long: `Adds up the files of each tenant while the cluster goes on, and reports every tenant whose
 recorded usage differs. That is a fault, and the exit status is 1.`,
 		Example: "  tiercel quota verify",
 		Args:    wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			v, raw, err := fetch(a, c, &r,
-				func(ctx context.Context, conn *tiercel.Client) (api.QuotaVerification, error) {
-					return conn.VerifyQuotas(ctx)
-				})
-			if err != nil {
+	}, func(c *command, r *remote, _ []string) error {
+		v, err := r.conn.VerifyQuotas(r.keepRaw(c))
+		if err != nil || r.output == "json" {
+			if err := a.orJSON(r, err); err != nil {
 				return err
 			}
-			if r.output == "json" {
-				if err := a.printJSON(raw); err != nil {
-					return err
-				}
-			} else {
-				for _, d := range v.Differences {
-					fmt.Fprintf(a.stdout, "tenant %s: %d bytes in %d files are counted, its files are %d bytes in %d\n",
-						d.Tenant, d.CountedBytes, d.CountedFiles, d.FoundBytes, d.FoundFiles)
-				}
-				fmt.Fprintf(a.stdout, "%s in %s were added up\n", counted(int(v.Files), "file"),
-					counted(int(v.Tenants), "tenant"))
+		} else {
+			for _, d := range v.Differences {
+				fmt.Fprintf(a.stdout, "tenant %s: %d bytes in %d files are counted, its files are %d bytes in %d\n",
+					d.Tenant, d.CountedBytes, d.CountedFiles, d.FoundBytes, d.FoundFiles)
 			}
-			if !v.OK {
-				return fmt.Errorf("the usage of %s does not match the total size of the files; keep the cluster's "+
-					"data and report this", counted(len(v.Differences), "tenant"))
-			}
-			return nil
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+			fmt.Fprintf(a.stdout, "%s in %s were added up\n", counted(int(v.Files), "file"),
+				counted(int(v.Tenants), "tenant"))
+		}
+		if !v.OK {
+			return fmt.Errorf("the usage of %s does not match the total size of the files; keep the cluster's "+
+				"data and report this", counted(len(v.Differences), "tenant"))
+		}
+		return nil
+	})
 }

@@ -2,15 +2,14 @@ package main
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/atomicfile"
 )
 
 const recoverHelp = `For a cluster whose voters are all gone or have lost their log/; and, with --worker, for one
@@ -86,9 +85,6 @@ func (a *app) recoverCommand() *command {
   tiercel recover --worker --data-dir /srv/d --yes`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			if err := recoverModes(worker, export, yes, imports, catalog); err != nil {
 				return err
 			}
@@ -148,7 +144,7 @@ func (a *app) recoverCommand() *command {
 func addDirs(opt *recovery.Options, dirs []string) error {
 	for i, dir := range dirs {
 		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
-			return &usageError{err: fmt.Errorf("--data-dir %s is given twice; name each directory once", dir)}
+			return usagef("--data-dir %s is given twice; name each directory once", dir)
 		}
 		fs, err := existingDir("recover", dir)
 		if err != nil {
@@ -169,15 +165,11 @@ func sameDir(a, b string) bool {
 func recoverModes(worker bool, export string, yes bool, imports []string, catalog string) error {
 	switch {
 	case export != "" && (worker || yes || len(imports) > 0 || catalog != ""):
-		return &usageError{
-			err: errors.New(
-				"--export only writes what is here to a file; it goes without --yes, --worker, --import and --catalog"),
-		}
+		return usagef(
+			"--export only writes what is here to a file; it goes without --yes, --worker, --import and --catalog")
 	case worker && (catalog != "" || len(imports) > 0):
-		return &usageError{
-			err: errors.New(
-				"--worker needs no --catalog and no --import: the catalog is where the cluster was recovered"),
-		}
+		return usagef(
+			"--worker needs no --catalog and no --import: the catalog is where the cluster was recovered")
 	}
 	return nil
 }
@@ -196,35 +188,20 @@ func (a *app) recoverOrJoin(opt recovery.Options, catalog string, worker bool) (
 	return recovery.Recover(opt)
 }
 
-// exportPieces writes to a temporary file, which gets its name when it is whole and durable.
-func (a *app) exportPieces(opt recovery.Options, target string) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*.partial")
-	if err != nil {
-		return model.Errorf(model.CodeUnavailable, "recover", "cannot create a file in the directory of %s: %w",
-			target, err)
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
+// exportPieces writes the pieces of checkpoint and journal to a file.
+func (a *app) exportPieces(opt recovery.Options, target string) error {
+	var count int
+	err := atomicfile.Write(target, func(f *os.File) (err error) {
+		count, err = recovery.Export(opt, f)
+		if err == nil && count == 0 {
+			err = model.Errorf(model.CodeNotFound, "recover",
+				"there is no piece of a checkpoint or journal in these directories, so nothing was written; "+
+					"export from the directories of other nodes")
 		}
-	}()
-	count, err := recovery.Export(opt, f)
-	if err == nil && count == 0 {
-		err = model.Errorf(model.CodeNotFound, "recover",
-			"there is no piece of a checkpoint or journal in these directories, so nothing was written; "+
-				"export from the directories of other nodes")
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
+		return err
+	})
 	if err != nil {
 		return err
-	}
-	if err := os.Rename(f.Name(), target); err != nil {
-		return model.Errorf(model.CodeUnavailable, "recover", "cannot rename the temporary file to %s: %w", target, err)
 	}
 	_, err = fmt.Fprintf(a.stdout, "%s: %s of checkpoint and journal\n", target, counted(count, "piece"))
 	return err

@@ -18,9 +18,7 @@ func (a *app) reportRecovery(r *recovery.Report, output string, well bool, steps
 	if output == "json" {
 		return a.printJSON(r)
 	}
-	row := func(name, format string, args ...any) {
-		fmt.Fprintf(a.stdout, "%-11s %s\n", name, fmt.Sprintf(format, args...))
-	}
+	row := rowPrinter(a.stdout, 11)
 	row("cluster", "%s", r.ClusterID)
 	if r.Generation != 0 {
 		a.reportCatalog(r, row)

@@ -1,18 +1,14 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"text/tabwriter"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
 )
 
 func (a *app) replicationCommand() *command {
-	var r remote
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "replication",
 		Short: "Show missing copies and replication lag by tier",
 		Long: `Shows, by tier, the volumes by state, the bytes of copies that are missing (debt), for how
@@ -23,24 +19,19 @@ but one may come back. A lost volume is partly gone for good, or damaged in ever
 'tiercel replication files' lists the files concerned.`,
 		Example: "  tiercel replication\n  tiercel replication --output json | jq '.tiers[].debt_bytes'",
 		Args:    wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			s, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Replication, error) {
-				return conn.Replication(ctx)
-			})
-			if err != nil || r.output == "json" {
-				return a.orJSON(raw, err)
-			}
-			return a.printReplication(&s)
-		},
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, _ []string) error {
+		s, err := r.conn.Replication(r.keepRaw(c))
+		if err != nil || r.output == "json" {
+			return a.orJSON(r, err)
+		}
+		return a.printReplication(&s)
+	})
 	cmd.AddCommand(a.affectedCommand())
 	return cmd
 }
 
 func (a *app) printReplication(s *api.Replication) error {
-	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "TIER\tNAME\tOPEN\tSEALED\tRETIRING\tDEGRADED\tSTRANDED\tLOST\tDEBT\tOLDEST")
+	t := newTable(a.stdout, "TIER\tNAME\tOPEN\tSEALED\tRETIRING\tDEGRADED\tSTRANDED\tLOST\tDEBT\tOLDEST")
 	for _, i := range s.Tiers {
 		oldest, v := "-", i.Volumes
 		if i.DebtBytes > 0 {

@@ -13,15 +13,11 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
-	"tiercel/messages"
 )
 
 func (a *app) affectedCommand() *command {
-	var (
-		r     remote
-		state string
-	)
-	cmd := &command{
+	var state string
+	cmd := a.tenantVerb(&command{
 		Use:   "files",
 		Short: "List the files that are unreadable or lost",
 		Long: `Lists the files of all tenants with content in a volume that 'tiercel replication'
@@ -39,78 +35,47 @@ noticed. With --output json there is one object on each line.`,
   tiercel replication files --state lost --tenant research
   tiercel replication files --state lost --output json | jq -r '[.tenant, .path] | @tsv'`,
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			tenant := ""
-			if c.Flags().Changed("tenant") { // ignore TIERCEL_TENANT: this verb covers all tenants
-				tenant = r.tenant
+	}, func(c *command, r *remote, _ []string) error {
+		tenant := ""
+		if c.Flags().Changed("tenant") { // ignore TIERCEL_TENANT: this verb covers all tenants
+			tenant = r.tenant
+		}
+		if err := oneOf("state", state, contentStates); err != nil {
+			return &usageError{err: err}
+		}
+		if tenant != "" {
+			if err := model.CheckTenant(tenant); err != nil {
+				return usagef("--tenant %q: %s", tenant, err.(*model.Error).Message)
 			}
-			if err := oneOf("state", state, contentStates(messages.ContentState_value),
-				contentStateNames()); err != nil {
-				return &usageError{err: err}
-			}
-			if tenant != "" {
-				if err := model.CheckTenant(tenant); err != nil {
-					return &usageError{err: fmt.Errorf("--tenant %q: %s", tenant, err.(*model.Error).Message)}
-				}
-			}
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			out := bufio.NewWriter(a.stdout)
-			return errors.Join(listAffected(c, conn, tenant, state, r.output == "json", out), out.Flush())
-		},
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
+		}
+		out := bufio.NewWriter(a.stdout)
+		return errors.Join(listAffected(c, r.conn, tenant, state, r.output == "json", out), out.Flush())
+	})
 	cmd.Flags().Lookup("tenant").Usage = "only files of this `TENANT` (default: of all)"
 	cmd.Flags().StringVar(&state, "state", "", "only files in this `STATE`: stranded, damaged or lost")
 	return cmd
 }
 
-// contentPrefix begins the names of the states in messages.
-const contentPrefix = "CONTENT_"
-
-func contentStates(values map[string]int32) map[string]int32 {
-	out := make(map[string]int32, len(values))
-	for name, value := range values {
-		out[strings.TrimPrefix(name, contentPrefix)] = value
-	}
-	return out
-}
-
-func contentStateNames() map[int32]string {
-	out := make(map[int32]string, len(messages.ContentState_name))
-	for value, name := range messages.ContentState_name {
-		out[value] = strings.TrimPrefix(name, contentPrefix)
-	}
-	return out
-}
+// contentStates are the states of files that cannot be read.
+var contentStates = []string{"stranded", "damaged", "lost"}
 
 // listAffected follows the pages to their end, and prints each as it comes.
 func listAffected(c *command, conn *tiercel.Client, tenant, state string, asJSON bool, out io.Writer) error {
 	found := 0
-	for cursor := ""; ; {
+	files := tiercel.Pages(func(cursor string) ([]api.AffectedFile, string, error) {
 		page, err := conn.Affected(c.Context(), tenant, state, cursor)
+		return page.Files, page.NextCursor, err
+	})
+	for f, err := range files {
 		if err != nil {
 			return err
 		}
-		for _, f := range page.Files {
-			if found++; found == 1 && !asJSON {
-				fmt.Fprintf(out, affectedRow, "STATE", "SIZE", "VERSION", "VOLUMES", "TENANT", "PATH")
-			}
-			if err := printAffected(out, &f, asJSON); err != nil {
-				return fmt.Errorf("cannot write the list: %w", err)
-			}
+		if found++; found == 1 && !asJSON {
+			fmt.Fprintf(out, affectedRow, "STATE", "SIZE", "VERSION", "VOLUMES", "TENANT", "PATH")
 		}
-		if page.NextCursor == "" {
-			break
+		if err := printAffected(out, &f, asJSON); err != nil {
+			return fmt.Errorf("cannot write the list: %w", err)
 		}
-		if page.NextCursor == cursor {
-			return model.Errorf(model.CodeInternal, "replication files", "the server repeats a page of the list")
-		}
-		cursor = page.NextCursor
 	}
 	if found == 0 && !asJSON {
 		if state == "" {

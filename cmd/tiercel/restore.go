@@ -50,9 +50,6 @@ afterwards.`,
   tiercel restore catalog.backup --data-dir /srv/tiercel && tiercel server --data-dir /srv/tiercel`,
 		Args: wantArgs(1, 1, "one FILE"),
 		RunE: func(_ *command, args []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			file, err := backupFile("restore", args[0])
 			if err != nil {
 				return err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -15,11 +14,10 @@ import (
 
 func (a *app) rollbackCommand() *command {
 	var (
-		r      remote
 		past   pastFlags
 		dryRun bool
 	)
-	cmd := &command{
+	cmd := a.tenantVerb(&command{
 		Use:   "rollback PATH (--at WHEN | --version N)",
 		Short: "Bring a file or directory back to an earlier state",
 		Long: `Restores the versions that PATH had at a moment, and deletes the files that were added
@@ -32,45 +30,35 @@ steps, in the order in which they were stored; after an interruption, repeat the
 		Example: `  tiercel rollback /models/llm --at 2026-12-24T18:00:00Z --dry-run
   tiercel rollback /models/llm/config.json --version 134`,
 		Args: wantArgs(1, 1, "one PATH"),
-		RunE: func(c *command, args []string) error {
-			to, err := past.read(c)
-			if err != nil {
-				return err
+	}, func(c *command, r *remote, args []string) error {
+		to, err := past.read(c)
+		if err != nil {
+			return err
+		}
+		if to == (transfer.Past{}) {
+			return usagef("give --at WHEN or --version N; 'tiercel versioning ls %s' shows both", args[0])
+		}
+		steps, err := transfer.PlanRollback(c.Context(), r.conn, args[0], to)
+		if err != nil {
+			return err
+		}
+		if dryRun {
+			return a.printRollback(steps, r, "would change")
+		}
+		if done, err := transfer.Rollback(c.Context(), r.conn, steps); err != nil {
+			if model.CodeOf(err) == model.CodeQuotaExceeded {
+				a.printError(
+					"restored files count again for the quota; raise it, or free room with 'tiercel versioning rm'")
 			}
-			if to == (transfer.Past{}) {
-				return &usageError{
-					err: fmt.Errorf("give --at WHEN or --version N; 'tiercel versioning ls %s' shows both", args[0]),
-				}
+			if done > 0 {
+				a.printError(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s",
+					done,
+					len(steps), to.At))
 			}
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			steps, err := transfer.PlanRollback(c.Context(), conn, args[0], to)
-			if err != nil {
-				return err
-			}
-			if dryRun {
-				return a.printRollback(steps, &r, "would change")
-			}
-			if done, err := transfer.Rollback(c.Context(), conn, steps); err != nil {
-				if model.CodeOf(err) == model.CodeQuotaExceeded {
-					a.printError(
-						"restored files count again for the quota; raise it, or free room with 'tiercel versioning rm'")
-				}
-				if done > 0 {
-					a.printError(fmt.Sprintf("only %d of %d files are rolled back; repeat the command with --at %s",
-						done,
-						len(steps), to.At))
-				}
-				return err
-			}
-			return a.printRollback(steps, &r, "changed")
-		},
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
+			return err
+		}
+		return a.printRollback(steps, r, "changed")
+	})
 	past.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would change; the quota is not checked")
 	return cmd
@@ -115,9 +103,9 @@ func (p *pastFlags) read(c *command) (transfer.Past, error) {
 	byTime, byNumber := c.Flags().Changed("at"), c.Flags().Changed("version")
 	switch {
 	case byTime && byNumber:
-		return transfer.Past{}, &usageError{err: errors.New("give either --at or --version")}
+		return transfer.Past{}, usagef("give either --at or --version")
 	case byNumber && p.version == 0:
-		return transfer.Past{}, &usageError{err: errors.New("--version 0 names no version")}
+		return transfer.Past{}, usagef("--version 0 names no version")
 	case !byTime:
 		return transfer.Past{Version: p.version}, nil
 	case p.at == string(tiercel.Now):
@@ -128,9 +116,9 @@ func (p *pastFlags) read(c *command) (transfer.Past, error) {
 		at, err = time.Now().Add(-ago), nil
 	}
 	if err != nil {
-		return transfer.Past{}, &usageError{err: fmt.Errorf(
+		return transfer.Past{}, usagef(
 			"--at %q is not a valid time; write a time with its zone (2026-12-24T18:00:00Z), how long ago (2h, 3d), "+
-				"or now", p.at)}
+				"or now", p.at)
 	}
 	return transfer.Past{At: api.Timestamp(at.UTC().Format(time.RFC3339Nano))}, nil
 }

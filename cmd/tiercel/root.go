@@ -40,9 +40,7 @@ it as text; --quiet omits them.`,
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		SilenceErrors:      true,
 		SilenceUsage:       true,
-		RunE: func(c *command, _ []string) error {
-			return &usageError{err: errors.New("a verb is missing"), hint: c.UsageString()}
-		},
+		RunE:               missingVerb,
 	}
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)

@@ -48,9 +48,6 @@ settings are wrong.`,
   tiercel server --config /etc/tiercel.yaml --check`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(c *command, _ []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			cfg, err := config.Load(c.Flags(), a.environ)
 			err = errors.Join(err, serve.CheckFiles(cfg))
 			switch {

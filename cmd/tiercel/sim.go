@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -44,9 +45,6 @@ Kinds of faults (--faults takes parts of these names, default all):
   tiercel sim --seed 42 --nodes 5 --log 2>run.log`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(f.output); err != nil {
-				return err
-			}
 			return a.simulate(f)
 		},
 	}
@@ -116,7 +114,7 @@ func (a *app) simulate(f *simFlags) error {
 		}
 		fmt.Fprintf(a.stdout, "seed %d: hash %016x, %d events in %v of virtual time, %d operations; faults: %s\n",
 			p.Seed, out.Hash, out.Events, out.Elapsed.Round(time.Millisecond), len(out.History),
-			orNone(simtest.DescribeFired(out.Fired)))
+			cmp.Or(simtest.DescribeFired(out.Fired), "none"))
 		if again.Hash != out.Hash {
 			fmt.Fprintf(a.stdout, "  the second run has hash %016x: something is not deterministic\n", again.Hash)
 		}
@@ -142,13 +140,6 @@ func (a *app) simulatedJSON(seed uint64, out *simtest.Outcome, same bool) error 
 		err = errReported
 	}
 	return err
-}
-
-func orNone(text string) string {
-	if text == "" {
-		return "none"
-	}
-	return text
 }
 
 // replay prints the one command that shows the same run again.

@@ -1,13 +1,13 @@
 package main
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
@@ -18,46 +18,38 @@ import (
 type clusterStatus api.ClusterStatus
 
 func (a *app) statusCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "status",
 		Short: "Show the state of the cluster",
 		Long: `Shows problems first, each with what to do about it. Then it shows the state (healthy,
 degraded, read_only or no_master), the master, workers, capacity, files and missing copies.
-It also works while parts of the cluster are down, and marks unknown values.`,
+It also works while parts of the cluster are down, and marks unknown values.
+
+Exit status: 0 if the cluster has a master, even if it is degraded or read-only; 1 if it has
+none, or if no node answers.`,
 		Example: "  tiercel status\n  tiercel status --output json | jq .capacity",
 		Args:    wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			var raw json.RawMessage
-			answer, err := conn.Status(tiercel.KeepRaw(c.Context(), &raw))
-			if raw != nil && r.output == "json" {
-				return a.printJSON(raw)
-			}
-			if err != nil {
-				return err
-			}
+	}, func(c *command, r *remote, _ []string) error {
+		answer, err := r.conn.Status(r.keepRaw(c))
+		if err != nil || r.output == "json" {
+			err = a.orJSON(r, err)
+		} else {
 			s := clusterStatus(answer)
-			s.nameHosts(c.Context(), conn)
+			s.nameHosts(c.Context(), r.conn)
 			s.printProblems(a.stdout)
 			_, err = fmt.Fprint(a.stdout, s.table())
-			return err
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+		}
+		if err == nil && answer.State == "no_master" {
+			return reported(model.CodeNoMaster, "the cluster has no master; the warnings of the status say why")
+		}
+		return err
+	})
 }
 
 // table renders the status for a person, "unknown" for missing parts.
 func (s clusterStatus) table() string {
 	var b strings.Builder
-	row := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "%-10s %s\n", name, fmt.Sprintf(format, args...))
-	}
+	row := rowPrinter(&b, 10)
 	row("state", "%s", orUnknown(s.State))
 	row("cluster", "%s", orUnknown(s.ClusterID))
 	if m := s.Master; m != nil && m.WorkerID != "" {
@@ -148,12 +140,7 @@ func (s clusterStatus) debt() string {
 	return out
 }
 
-func orUnknown(text string) string {
-	if text == "" {
-		return "unknown"
-	}
-	return text
-}
+func orUnknown(text string) string { return cmp.Or(text, "unknown") }
 
 func size(n *int64) string {
 	if n == nil {
@@ -172,14 +159,7 @@ the versions of the nodes.`,
 		Example: "  tiercel version\n  tiercel version --output json",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
-			if output == "json" {
-				return a.printJSON(version.Get())
-			}
-			_, err := fmt.Fprintln(a.stdout, "tiercel "+version.String())
-			return err
+			return a.printResult(output, version.Get(), "tiercel %s\n", version.String())
 		},
 	}
 	addOutput(cmd.Flags(), &output)

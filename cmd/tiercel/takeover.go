@@ -41,9 +41,6 @@ quarantine/ and it comes back as a new node.`,
   tiercel takeover --data-dir /srv/tiercel --yes && tiercel server --data-dir /srv/tiercel`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			fs, err := existingDir("take over", dir)
 			if err != nil {
 				return err
@@ -104,9 +101,7 @@ func takeoverJSON(t *actors.Takeover, done bool) map[string]any {
 }
 
 func (a *app) printTakeover(t *actors.Takeover, done bool) {
-	row := func(name, format string, args ...any) {
-		fmt.Fprintf(a.stdout, "%-11s %s\n", name, fmt.Sprintf(format, args...))
-	}
+	row := rowPrinter(a.stdout, 11)
 	row("node", "%s of cluster %s", t.Node, t.ClusterID)
 	row("generation", "%d instead of %d", t.Generation, t.Generation-1)
 	row("log", "ends at %d, known to be committed up to %d", t.At, t.Committed)

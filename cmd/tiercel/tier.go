@@ -1,24 +1,18 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
 
 func (a *app) tierCommand() *command {
-	var r remote
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "tier",
 		Short: "Show the tiers and change them",
 		Long: `Shows the three tiers: how many copies each keeps, when a write counts as stored, on which
@@ -27,52 +21,45 @@ to existing copies.`,
 		Example: "  tiercel tier\n  tiercel tier move 2 /models/old.bin\n  tiercel tier set 3 --copies 2 --prefix " +
 			"/tmp/ --prefix /cache/",
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error { return a.showTiers(c, &r, 0) },
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, _ []string) error { return a.showTiers(c, r, 0) })
 	cmd.AddCommand(a.showTierCommand(), a.setTierCommand(), a.moveTierCommand())
 	return cmd
 }
 
 func (a *app) showTierCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "show [TIER]",
 		Short: "Show the tiers, or one",
 		Long: `Shows the tiers as they are now, defaults filled in, or only TIER: 1 (critical),
 2 (important) or 3 (rebuildable).`,
 		Example: "  tiercel tier show\n  tiercel tier show 1 --output json",
 		Args:    wantArgs(0, 1, "one TIER"),
-		RunE: func(c *command, args []string) error {
-			only := 0
-			if len(args) == 1 {
-				tier, err := tierArgument(args[0])
-				if err != nil {
-					return err
-				}
-				only = tier
+	}, func(c *command, r *remote, args []string) error {
+		only := 0
+		if len(args) == 1 {
+			tier, err := tierArgument(args[0])
+			if err != nil {
+				return err
 			}
-			return a.showTiers(c, &r, only)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+			only = tier
+		}
+		return a.showTiers(c, r, only)
+	})
 }
 
 func tierArgument(text string) (int, error) {
 	tier, ok := model.ParseTier(text)
 	if !ok {
-		return 0, &usageError{err: fmt.Errorf("TIER %q is not 1 (critical), 2 (important) or 3 (rebuildable)", text)}
+		return 0, usagef("TIER %q is not 1 (critical), 2 (important) or 3 (rebuildable)", text)
 	}
 	return int(tier), nil
 }
 
 // showTiers prints all tiers, or only one.
 func (a *app) showTiers(c *command, r *remote, only int) error {
-	list, raw, err := fetch(a, c, r,
-		func(ctx context.Context, conn *tiercel.Client) (api.TierList, error) { return conn.Tiers(ctx) })
+	list, err := r.conn.Tiers(r.keepRaw(c))
 	if err != nil || r.output == "json" && only == 0 {
-		return a.orJSON(raw, err)
+		return a.orJSON(r, err)
 	}
 	at := slices.IndexFunc(list.Tiers, func(t api.TierInfo) bool { return t.ID == only })
 	switch {
@@ -81,18 +68,13 @@ func (a *app) showTiers(c *command, r *remote, only int) error {
 	case at < 0:
 		return printTiers(a.stdout, nil)
 	case r.output == "json":
-		var each struct{ Tiers []json.RawMessage }
-		if err := json.Unmarshal(raw, &each); err != nil {
-			return unreadableAnswer(err)
-		}
-		return a.printJSON(each.Tiers[at])
+		return a.printJSON(list.Tiers[at])
 	}
 	return printTiers(a.stdout, list.Tiers[at:at+1])
 }
 
 func printTiers(out io.Writer, tiers []api.TierInfo) error {
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "TIER\tNAME\tCOPIES\tLEAST\tREPLICATION\tCONSISTENCY\tDISK\tPATHS")
+	t := newTable(out, "TIER\tNAME\tCOPIES\tLEAST\tREPLICATION\tCONSISTENCY\tDISK\tPATHS")
 	for _, i := range tiers {
 		paths := i.Prefixes
 		for _, s := range i.Suffixes {
@@ -117,11 +99,8 @@ type tierFlags struct {
 }
 
 func (a *app) setTierCommand() *command {
-	var (
-		r remote
-		f tierFlags
-	)
-	cmd := &command{
+	var f tierFlags
+	cmd := a.clientVerb(&command{
 		Use:   "set TIER",
 		Short: "Change a tier",
 		Long: `Changes the fields that are given, and leaves the rest; the word default takes copies,
@@ -135,40 +114,36 @@ them.`,
   tiercel tier set 2 --copies default --disk ssd
   tiercel tier set 3 --prefix /tmp/ --prefix /cache/`,
 		Args: wantArgs(1, 1, "one TIER"),
-		RunE: func(c *command, args []string) error {
-			tier, err := tierArgument(args[0])
-			if err != nil {
-				return err
-			}
-			fields, err := f.fields(c)
-			if err != nil {
-				return err
-			}
-			t, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.TierInfo, error) {
-				return conn.SetTier(ctx, tier, fields)
-			})
-			if model.CodeOf(err) == model.CodeInvalidArgument {
-				return &usageError{err: byFlags(err, tierFlagNames)}
-			}
-			if err != nil || r.output == "json" {
-				return a.orJSON(raw, err)
-			}
-			if err := printTiers(a.stdout, []api.TierInfo{t}); err != nil {
-				return err
-			}
-			switch {
-			case t.JobID == nil && f.copies != "":
-				fmt.Fprintln(a.stdout,
-					"volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
-			case t.JobID != nil:
-				fmt.Fprintf(a.stdout,
-					"job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
-			}
-			printWarnings(a.stdout, t.Warnings)
-			return nil
-		},
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, args []string) error {
+		tier, err := tierArgument(args[0])
+		if err != nil {
+			return err
+		}
+		fields, err := f.fields(c)
+		if err != nil {
+			return err
+		}
+		t, err := r.conn.SetTier(r.keepRaw(c), tier, fields)
+		if model.CodeOf(err) == model.CodeInvalidArgument {
+			return &usageError{err: byFlags(err, tierFlagNames)}
+		}
+		if err != nil || r.output == "json" {
+			return a.orJSON(r, err)
+		}
+		if err := printTiers(a.stdout, []api.TierInfo{t}); err != nil {
+			return err
+		}
+		switch {
+		case t.JobID == nil && f.copies != "":
+			fmt.Fprintln(a.stdout,
+				"volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
+		case t.JobID != nil:
+			fmt.Fprintf(a.stdout,
+				"job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
+		}
+		printWarnings(a.stdout, t.Warnings)
+		return nil
+	})
 	flags := cmd.Flags()
 	flags.StringVar(&f.copies, "copies", "", "`N` copies of each file, 1 to 16, or default")
 	flags.StringVar(&f.minCopies, "min-copies", "", "refuse writes with fewer than `N` copies, or default")
@@ -193,9 +168,7 @@ func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 		case number.text == "default":
 			fields[number.key] = nil
 		case err != nil:
-			return nil, &usageError{
-				err: fmt.Errorf("--%s %q is neither a number nor the word default", number.flag, number.text),
-			}
+			return nil, usagef("--%s %q is neither a number nor the word default", number.flag, number.text)
 		default:
 			fields[number.key] = n
 		}
@@ -211,7 +184,7 @@ func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 		values    []string
 	}{{"prefix", "prefixes", f.prefixes}, {"suffix", "suffixes", f.suffixes}} {
 		if slices.Contains(list.values, "default") {
-			return nil, &usageError{err: fmt.Errorf("--%s has no default: list all values for the tier", list.flag)}
+			return nil, usagef("--%s has no default: list all values for the tier", list.flag)
 		}
 		if c.Flags().Changed(list.flag) {
 			fields[list.key] = list.values
@@ -221,9 +194,7 @@ func (f *tierFlags) fields(c *command) (api.TierChange, error) {
 		}
 	}
 	if len(fields) == 0 {
-		return nil, &usageError{
-			err: errors.New("nothing to change: give --copies, --min-copies, --disk, --prefix or --suffix"),
-		}
+		return nil, usagef("nothing to change: give --copies, --min-copies, --disk, --prefix or --suffix")
 	}
 	return fields, nil
 }

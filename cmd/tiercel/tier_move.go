@@ -11,11 +11,8 @@ import (
 )
 
 func (a *app) moveTierCommand() *command {
-	var (
-		r         remote
-		recursive bool
-	)
-	cmd := &command{
+	var recursive bool
+	cmd := a.tenantVerb(&command{
 		Use:   "move TIER PATH…",
 		Short: "Move files that are stored already to another tier",
 		Long: `Moves each PATH to TIER: 1 (critical), 2 (important) or 3 (rebuildable). With -r every file
@@ -25,27 +22,19 @@ moved. New files go by the table of prefixes, which 'tiercel tier set' changes.`
 		Example: `  tiercel tier move 2 /models/old.bin
   tiercel tier move 3 -r /datasets/2024/`,
 		Args: wantArgs(2, -1, "TIER and at least one PATH"),
-		RunE: func(c *command, args []string) error {
-			tier, err := tierArgument(args[0])
-			if err != nil {
+	}, func(c *command, r *remote, args []string) error {
+		tier, err := tierArgument(args[0])
+		if err != nil {
+			return err
+		}
+		var sum api.Retiered
+		for _, path := range args[1:] {
+			if err := moveTier(c, r.conn, path, recursive, tier, &sum); err != nil {
 				return err
 			}
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			var sum api.Retiered
-			for _, path := range args[1:] {
-				if err := moveTier(c, conn, path, recursive, tier, &sum); err != nil {
-					return err
-				}
-			}
-			return a.reportTierMove(&r, tier, &sum)
-		},
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
+		}
+		return a.reportTierMove(r, tier, &sum)
+	})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "every file whose path begins with PATH")
 	return cmd
 }
@@ -57,7 +46,7 @@ func moveTier(c *command, conn *tiercel.Client, path string, recursive bool, tie
 		kind, check = "prefix", model.CheckPrefix
 	}
 	if err := check(path); err != nil || path == "" {
-		return &usageError{err: fmt.Errorf("%q is not a %s: %s", path, kind, tiercel.Message(errors.Join(err)))}
+		return usagef("%q is not a %s: %s", path, kind, tiercel.Message(errors.Join(err)))
 	}
 	request := api.RetierRequest{Path: path, Tier: tier}
 	if recursive {

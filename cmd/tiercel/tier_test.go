@@ -10,7 +10,7 @@ import (
 )
 
 const tierOne = `{"id":1,"name":"critical","replication":"sync","copies":3,"consistency":"strong","min_copies":2,` +
-	`"disk_preference":"ssd","prefixes":["/models/"],"suffixes":[".emm"]}`
+	`"disk_preference":"ssd","prefixes":["/models/"],"suffixes":[".emm"],"defaults":[],"files":2,"logical_bytes":9}`
 
 func TestTier_ShowsAndSets(t *testing.T) {
 	c := newCLI(t)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -57,9 +56,7 @@ The format of the file, which allows no other fields:
   tiercel server --auth-tokens tokens.yaml
   TIERCEL_TOKEN=tiercel_… tiercel status`,
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			return &usageError{err: errors.New("a verb is missing"), hint: c.UsageString()}
-		},
+		RunE: missingVerb,
 	}
 	cmd.AddCommand(a.createTokenCommand(), a.listTokensCommand(), a.revokeTokenCommand(), a.hashTokenCommand())
 	return cmd
@@ -67,9 +64,9 @@ The format of the file, which allows no other fields:
 
 func (a *app) createTokenCommand() *command {
 	var (
-		file, expires, output string
-		e                     access.Entry
-		role                  string
+		file, output string
+		e            access.Entry
+		f            entryFlags
 	)
 	cmd := &command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
@@ -84,13 +81,8 @@ the rights of read-write.`,
   TIERCEL_TOKEN=$(tiercel token create --name me --role read-write --tenant acme)`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
+			if err := f.complete(&e, "token"); err != nil {
 				return err
-			}
-			e.Role = model.Role(role)
-			var err error
-			if e.Expires, err = parseExpiry(expires, time.Now()); err != nil {
-				return &usageError{err: fmt.Errorf("--expires: %w", err)}
 			}
 			secret, err := access.NewSecret(rand.Reader)
 			if err != nil {
@@ -98,14 +90,6 @@ the rights of read-write.`,
 			}
 			if e.Hash, err = access.HashOf(secret); err != nil {
 				return err
-			}
-			switch {
-			case e.Name == "":
-				return &usageError{err: errors.New("give the token a --name, which goes into logs")}
-			case (e.Tenant != "") == e.Cluster:
-				return &usageError{
-					err: errors.New("give either --tenant TENANT, to bind the token to one tenant, or --cluster"),
-				}
 			}
 			if problems := e.Check(); len(problems) > 0 {
 				return &usageError{err: errors.Join(problems...)}
@@ -127,17 +111,37 @@ the rights of read-write.`,
 			return err
 		},
 	}
-	flags := cmd.Flags()
-	addTokenFile(flags, &file)
-	flags.StringVar(&e.Name, "name", "", "`NAME` of the token in logs; unique in the file")
-	flags.StringVar(&role, "role", "", "`ROLE`: read-only, read-write, admin or link")
+	addTokenFile(cmd.Flags(), &file)
+	addOutput(cmd.Flags(), &output)
+	f.addTo(cmd.Flags(), &e, "token", "read-only, read-write, admin or link")
 	completeFlag(cmd, "role", "read-only", "read-write", "admin", "link")
+	return cmd
+}
+
+// entryFlags are the flags that a new token and a new key share. In its methods, kind is "token" or "key".
+type entryFlags struct{ role, expires string }
+
+func (f *entryFlags) addTo(flags *pflag.FlagSet, e *access.Entry, kind, roles string) {
+	flags.StringVar(&e.Name, "name", "", "`NAME` of the "+kind+" in logs; unique in the file")
+	flags.StringVar(&f.role, "role", "", "`ROLE`: "+roles)
 	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
 	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
-	flags.StringVar(&expires, "expires", "",
+	flags.StringVar(&f.expires, "expires", "",
 		"`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
-	addOutput(flags, &output)
-	return cmd
+}
+
+// complete sets the role and expiry of an entry, and refuses one without a name or a scope.
+func (f *entryFlags) complete(e *access.Entry, kind string) (err error) {
+	e.Role = model.Role(f.role)
+	switch e.Expires, err = parseExpiry(f.expires, time.Now()); {
+	case err != nil:
+		return usagef("--expires: %w", err)
+	case e.Name == "":
+		return usagef("give the %s a --name, which goes into logs", kind)
+	case (e.Tenant != "") == e.Cluster:
+		return usagef("give either --tenant TENANT, to bind the %s to one tenant, or --cluster", kind)
+	}
+	return nil
 }
 
 // parseExpiry parses an expiry. An empty text means never.
@@ -194,9 +198,6 @@ secrets.`,
 		Example: "  tiercel token list\n  tiercel token list --file /etc/tiercel/tokens.yaml --output json",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			table, err := tokens.Read(file)
 			if err != nil {
 				return err
@@ -217,8 +218,7 @@ secrets.`,
 }
 
 func (a *app) printTokens(list []shownToken) error {
-	w := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tROLE\tBOUND TO\tEXPIRES")
+	w := newTable(a.stdout, "NAME\tROLE\tBOUND TO\tEXPIRES")
 	for _, t := range list {
 		bound, expires := "the cluster", "never"
 		if t.Tenant != "" {
@@ -254,9 +254,6 @@ the reload ('tiercel audit --action "reload tokens"') and later uses of the toke
 		Example: "  tiercel token revoke trainer\n  tiercel token revoke trainer --file /etc/tiercel/tokens.yaml",
 		Args:    wantArgs(1, 1, "one NAME"),
 		RunE: func(_ *command, args []string) error {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			if err := tokens.Remove(file, args[0]); err != nil {
 				return err
 			}

@@ -2,9 +2,7 @@ package main
 
 import (
 	"fmt"
-	"text/tabwriter"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
 )
@@ -25,37 +23,29 @@ is removed (the setting uploads.expire_after_seconds). S3 clients list their own
 		Long:    "Deletes the parts of an unfinished upload. A file that exists at its path stays as it is.",
 		Example: "  tiercel uploads abort up0123456789abcdef0123456789abcdef-131",
 		Args:    wantArgs(1, 1, "one UPLOAD"),
-	}, func(c *command, conn *tiercel.Client, r *remote, args []string) error {
-		if err := conn.AbortUpload(c.Context(), args[0]); err != nil {
+	}, func(c *command, r *remote, args []string) error {
+		if err := r.conn.AbortUpload(c.Context(), args[0]); err != nil {
 			return err
 		}
-		if r.output == "json" {
-			return a.printJSON(map[string]string{"aborted": args[0]})
-		}
-		_, err := fmt.Fprintln(a.stdout, "aborted", args[0])
-		return err
+		return a.printResult(r.output, map[string]string{"aborted": args[0]}, "aborted %s\n", args[0])
 	}))
 	return cmd
 }
 
-func (a *app) listUploads(c *command, conn *tiercel.Client, r *remote, _ []string) error {
-	list := api.UploadList{Uploads: []api.Upload{}}
-	for u, err := range conn.Uploads(c.Context()) {
-		if err != nil {
-			return err
-		}
-		list.Uploads = append(list.Uploads, u)
+func (a *app) listUploads(c *command, r *remote, _ []string) error {
+	uploads, err := collect(r.conn.Uploads(c.Context()))
+	if err != nil {
+		return err
 	}
 	if r.output == "json" {
-		return a.printJSON(list)
+		return a.printJSON(api.UploadList{Uploads: uploads})
 	}
-	if len(list.Uploads) == 0 {
+	if len(uploads) == 0 {
 		_, err := fmt.Fprintln(a.stdout, "no upload is under way")
 		return err
 	}
-	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "UPLOAD\tSTARTED\tARRIVED\tPATH")
-	for _, u := range list.Uploads {
+	t := newTable(a.stdout, "UPLOAD\tSTARTED\tARRIVED\tPATH")
+	for _, u := range uploads {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", u.UploadID, u.StartedAt, config.FormatBytes(u.SizeBytes), u.Path)
 	}
 	return t.Flush()

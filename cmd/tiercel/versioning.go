@@ -8,10 +8,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/transfer"
 	"tiercel/httpapi/api"
@@ -30,8 +28,8 @@ it back to that state.`,
   tiercel versioning ls /models/llm
   tiercel versioning`,
 		Args: wantArgs(0, 0, ""),
-	}, func(c *command, conn *tiercel.Client, r *remote, _ []string) error {
-		rules, err := conn.Versioning(c.Context())
+	}, func(c *command, r *remote, _ []string) error {
+		rules, err := r.conn.Versioning(c.Context())
 		if err != nil {
 			return err
 		}
@@ -60,42 +58,24 @@ PATH must have no old versions: 'tiercel versioning suspend PATH --keep 1s' lets
 	return cmd
 }
 
-// tenantVerb completes a verb that works on the files of a tenant.
-func (a *app) tenantVerb(
-	cmd *command, run func(c *command, conn *tiercel.Client, r *remote, args []string) error,
-) *command {
-	var r remote
-	cmd.RunE = func(c *command, args []string) error {
-		conn, err := a.connect(c, &r)
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		return run(c, conn, &r, args)
-	}
-	r.addTo(cmd.Flags())
-	aboutFiles(cmd.Flags())
-	return cmd
-}
-
 func (a *app) setVersioningCommand(state string, cmd *command) *command {
 	var keep string
 	if cmd.Args = wantArgs(1, 1, "one PATH"); state != api.VersioningOff {
 		cmd.Flags().StringVar(&keep, "keep", "",
 			"remove a replaced version after this `TIME`: 12h, 30d, or forever (default: as before; at first forever)")
 	}
-	return a.tenantVerb(cmd, func(c *command, conn *tiercel.Client, r *remote, args []string) error {
+	return a.tenantVerb(cmd, func(c *command, r *remote, args []string) error {
 		change := api.VersioningChange{Prefix: strings.TrimSuffix(args[0], "/") + "/", State: state}
 		switch span, ok := parseSpan(keep); {
 		case !strings.HasPrefix(args[0], "/"):
-			return &usageError{err: fmt.Errorf("%q is not a directory: it must start with /", args[0])}
+			return usagef("%q is not a directory: it must start with /", args[0])
 		case keep == "forever" || ok && span >= time.Second:
 			change.KeepSeconds = new(uint64(span.Seconds()))
 		case keep != "":
-			return &usageError{err: fmt.Errorf(
-				"--keep %q is not a duration of a second or more; write for example 12h, 30d or forever", keep)}
+			return usagef(
+				"--keep %q is not a duration of a second or more; write for example 12h, 30d or forever", keep)
 		}
-		rules, err := conn.SetVersioning(c.Context(), change)
+		rules, err := r.conn.SetVersioning(c.Context(), change)
 		if err != nil {
 			return err
 		}
@@ -112,8 +92,7 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 			"No directory of the tenant %s keeps old versions; see 'tiercel versioning enable --help'.\n", list.Tenant)
 		return err
 	}
-	t := tabwriter.NewWriter(a.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE")
+	t := newTable(a.stdout, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE")
 	for _, rule := range list.Rules {
 		span := time.Duration(rule.KeepSeconds) * time.Second
 		keep := span.String()
@@ -123,17 +102,9 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 			keep = fmt.Sprintf("%dd", span/day)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, keep,
-			exactTime(rule.CompleteSince))
+			orDash(text(rule.CompleteSince)))
 	}
 	return t.Flush()
-}
-
-// exactTime returns a time as --at takes it, or "-".
-func exactTime(at *api.Timestamp) string {
-	if at == nil {
-		return "-"
-	}
-	return string(*at)
 }
 
 func (a *app) listVersionsCommand() *command {
@@ -145,13 +116,13 @@ func (a *app) listVersionsCommand() *command {
 time as it is. With --output json there is one object on each line.`,
 		Example: "  tiercel versioning ls /models/llm/config.json\n  tiercel versioning ls /models/llm --at 2h",
 		Args:    wantArgs(1, 1, "one PATH"),
-	}, func(c *command, conn *tiercel.Client, r *remote, args []string) error {
+	}, func(c *command, r *remote, args []string) error {
 		chosen, err := past.read(c)
 		if err != nil {
 			return err
 		}
 		out, first := bufio.NewWriter(a.stdout), true
-		for v, err := range transfer.Versions(c.Context(), conn, args[0], chosen.At) {
+		for v, err := range transfer.Versions(c.Context(), r.conn, args[0], chosen.At) {
 			if err == nil {
 				err = printVersion(out, v, r.output, first)
 			}
@@ -183,7 +154,7 @@ func printVersion(out io.Writer, v api.FileVersion, output string, first bool) e
 	} else if v.DeleteMarker {
 		state = "deleted"
 	}
-	_, err := fmt.Fprintf(out, row, v.Version, state, v.SizeBytes, exactTime(v.StoredAt), v.Path)
+	_, err := fmt.Fprintf(out, row, v.Version, state, v.SizeBytes, orDash(text(v.StoredAt)), v.Path)
 	return err
 }
 
@@ -196,20 +167,15 @@ becomes current. So deleting the newest line "deleted" of 'tiercel versioning ls
 The directory can no longer be read as of a moment at which the deleted version was current.`,
 		Example: "  tiercel versioning rm /models/llm/config.json 134",
 		Args:    wantArgs(2, 2, "PATH and VERSION"),
-	}, func(c *command, conn *tiercel.Client, r *remote, args []string) error {
+	}, func(c *command, r *remote, args []string) error {
 		version, err := strconv.ParseUint(args[1], 10, 63)
 		if err != nil || model.CheckStoredPath(args[0]) != nil {
-			return &usageError{
-				err: errors.New("give the path of a file and a number, as 'tiercel versioning ls' shows them"),
-			}
+			return usagef("give the path of a file and a number, as 'tiercel versioning ls' shows them")
 		}
-		if err := conn.DeleteVersion(c.Context(), args[0], version); err != nil {
+		if err := r.conn.DeleteVersion(c.Context(), args[0], version); err != nil {
 			return err
 		}
-		if r.output == "json" {
-			return a.printJSON(api.VersionRef{Path: args[0], Version: version})
-		}
-		_, err = fmt.Fprintf(a.stdout, "deleted version %d of %s\n", version, args[0])
-		return err
+		return a.printResult(r.output, api.VersionRef{Path: args[0], Version: version},
+			"deleted version %d of %s\n", version, args[0])
 	})
 }

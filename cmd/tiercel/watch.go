@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -25,7 +24,7 @@ func (w *watch) addTo(flags *pflag.FlagSet) {
 
 func (w *watch) check() error {
 	if w.every < 10*time.Millisecond {
-		return &usageError{err: fmt.Errorf("--every %s is too often", w.every)}
+		return usagef("--every %s is too often", w.every)
 	}
 	return nil
 }
@@ -40,16 +39,11 @@ func (a *app) watchJobs(c *command, r *remote, w *watch, id string) error {
 }
 
 func (a *app) followJobs(c *command, r *remote, w *watch, id string) error {
-	conn, err := a.connect(c, r)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
 	shown := a.newWatchView(r)
 	defer shown.finish()
 	watched := map[string]bool{}
 	for {
-		jobs, raw, err := readJobs(c, conn, id)
+		jobs, err := readJobs(c, r.conn, id)
 		if err != nil {
 			return err
 		}
@@ -63,7 +57,7 @@ func (a *app) followJobs(c *command, r *remote, w *watch, id string) error {
 				ended = append(ended, j)
 			}
 			if watched[j.JobID] || id != "" {
-				if err := shown.job(&j, raw[i]); err != nil {
+				if err := shown.job(&j); err != nil {
 					return err
 				}
 			}
@@ -81,33 +75,22 @@ func (a *app) followJobs(c *command, r *remote, w *watch, id string) error {
 			return nil
 		}
 		shown.draw(open)
-		pause := time.NewTimer(w.every)
 		select {
-		case <-pause.C:
+		case <-time.After(w.every):
 		case <-c.Context().Done():
-			pause.Stop()
 			return c.Context().Err()
 		}
 	}
 }
 
-// readJobs fetches one job, or all, each as a value and as raw JSON.
-func readJobs(c *command, conn *tiercel.Client, id string) (jobs []job, raw []json.RawMessage, err error) {
-	var answer json.RawMessage
-	ctx := tiercel.KeepRaw(c.Context(), &answer)
+// readJobs fetches one job, or all if id is empty.
+func readJobs(c *command, conn *tiercel.Client, id string) ([]job, error) {
 	if id != "" {
-		one, err := conn.Job(ctx, id)
-		return []job{job(one)}, []json.RawMessage{answer}, err
+		one, err := conn.Job(c.Context(), id)
+		return []job{job(one)}, err
 	}
-	list, err := conn.Jobs(ctx, "", "")
-	if err != nil {
-		return nil, nil, err
-	}
-	var each struct{ Jobs []json.RawMessage }
-	if err := json.Unmarshal(answer, &each); err != nil {
-		return nil, nil, unreadableAnswer(err)
-	}
-	return jobsOf(list.Jobs), each.Jobs, nil
+	list, err := conn.Jobs(c.Context(), "", "")
+	return jobsOf(list.Jobs), err
 }
 
 // watchView shows jobs as they go on: a bar on a terminal, else lines.
@@ -127,7 +110,7 @@ func (a *app) newWatchView(r *remote) *watchView {
 }
 
 // job prints a line for each change of a job. With a progress bar, it prints only the final one.
-func (v *watchView) job(j *job, raw json.RawMessage) error {
+func (v *watchView) job(j *job) error {
 	if v.bar != nil && !j.ended() {
 		return nil
 	}
@@ -137,7 +120,7 @@ func (v *watchView) job(j *job, raw json.RawMessage) error {
 	}
 	v.lastPrinted[j.JobID] = line
 	if v.json {
-		return v.a.printJSON(raw)
+		return v.a.printJSON(j)
 	}
 	if v.bar != nil {
 		_ = v.bar.Clear()

@@ -2,13 +2,11 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	tiercel "tiercel/clients/go"
@@ -32,11 +30,8 @@ func workersOf(list []api.Worker) []worker {
 }
 
 func (a *app) workersCommand() *command {
-	var (
-		r   remote
-		all bool
-	)
-	cmd := &command{
+	var all bool
+	cmd := a.clientVerb(&command{
 		Use:   "workers",
 		Short: "List the data workers of the cluster",
 		Long: `Lists every worker of the cluster with its state, its role in the log (master, voter,
@@ -49,60 +44,38 @@ json has them, too, with the state left.`,
 		Example: "  tiercel workers\n  tiercel workers show n-0123456789abcdef\n" +
 			"  tiercel workers --output json | jq '.workers[].state'",
 		Args: wantArgs(0, 0, ""),
-		RunE: func(c *command, _ []string) error {
-			list, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.WorkerList, error) {
-				return conn.Workers(ctx)
-			})
-			if err != nil || r.output == "json" {
-				return a.orJSON(raw, err)
-			}
-			shown := workersOf(list.Workers)
-			if !all {
-				shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
-			}
-			if list.Unchecked {
-				conn, err := a.connect(c, &r)
-				if err != nil {
-					return err
-				}
-				defer conn.Close()
-				probeNodes(c.Context(), conn, shown)
-			}
-			if t := problemOfWorkers(shown, list.Unchecked); t.what != "" {
-				t.print(a.stdout)
-				fmt.Fprintln(a.stdout)
-			}
-			if err := printWorkers(a.stdout, shown); err != nil {
-				return err
-			}
-			if left := len(list.Workers) - len(shown); left > 0 {
-				fmt.Fprintf(a.stdout,
-					"%s that left the cluster for good: --all shows them, too\n", counted(left, "worker"))
-			}
-			return nil
-		},
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, _ []string) error {
+		list, err := r.conn.Workers(r.keepRaw(c))
+		if err != nil || r.output == "json" {
+			return a.orJSON(r, err)
+		}
+		shown := workersOf(list.Workers)
+		if !all {
+			shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
+		}
+		if list.Unchecked {
+			probeNodes(c.Context(), r.conn, shown)
+		}
+		if t := problemOfWorkers(shown, list.Unchecked); t.what != "" {
+			t.print(a.stdout)
+			fmt.Fprintln(a.stdout)
+		}
+		if err := printWorkers(a.stdout, shown); err != nil {
+			return err
+		}
+		if left := len(list.Workers) - len(shown); left > 0 {
+			fmt.Fprintf(a.stdout,
+				"%s that left the cluster for good: --all shows them, too\n", counted(left, "worker"))
+		}
+		return nil
+	})
 	cmd.Flags().BoolVar(&all, "all", false, "include removed workers")
 	cmd.AddCommand(a.showWorkerCommand(), a.removeWorkerCommand(), a.releaseBrakeCommand())
 	return cmd
 }
 
-func unreadableAnswer(err error) error {
-	return model.Errorf(model.CodeInternal, "read the answer", "it cannot be read; is this a Tiercel server? %w", err)
-}
-
-// orJSON returns err if it is not nil, and otherwise prints the raw answer.
-func (a *app) orJSON(answer json.RawMessage, err error) error {
-	if err != nil {
-		return err
-	}
-	return a.printJSON(answer)
-}
-
 func printWorkers(out io.Writer, workers []worker) error {
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "WORKER\tSTATE\tROLE\tDISK\tFREE\tTOTAL\tVOLUMES\tLOAD\tLAG\tHOST\tADDRESS")
+	t := newTable(out, "WORKER\tSTATE\tROLE\tDISK\tFREE\tTOTAL\tVOLUMES\tLOAD\tLAG\tHOST\tADDRESS")
 	for _, w := range workers {
 		state := w.condition(time.Now())
 		if w.Draining {
@@ -215,26 +188,20 @@ func (w *worker) lag() string {
 }
 
 func (a *app) showWorkerCommand() *command {
-	var r remote
-	cmd := &command{
+	return a.clientVerb(&command{
 		Use:   "show WORKER",
 		Short: "Show one worker with its volumes and recent changes of state",
 		Long: `Shows one worker, the volumes of which it has a copy, and when and why its state changed.
 'tiercel workers' lists the names.`,
 		Example: "  tiercel workers show n-0123456789abcdef",
 		Args:    wantArgs(1, 1, "one WORKER"),
-		RunE: func(c *command, args []string) error {
-			one, raw, err := fetch(a, c, &r, func(ctx context.Context, conn *tiercel.Client) (api.Worker, error) {
-				return conn.Worker(ctx, args[0])
-			})
-			if err != nil || r.output == "json" {
-				return a.orJSON(raw, err)
-			}
-			return (&worker{Worker: one}).print(a.stdout)
-		},
-	}
-	r.addTo(cmd.Flags())
-	return cmd
+	}, func(c *command, r *remote, args []string) error {
+		one, err := r.conn.Worker(r.keepRaw(c), args[0])
+		if err != nil || r.output == "json" {
+			return a.orJSON(r, err)
+		}
+		return (&worker{Worker: one}).print(a.stdout)
+	})
 }
 
 func (w *worker) print(out io.Writer) error {
@@ -244,8 +211,7 @@ func (w *worker) print(out io.Writer) error {
 	if w.DiskError != nil {
 		fmt.Fprintln(out, "\nThe disk takes nothing new:", *w.DiskError)
 	}
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE")
+	t := newTable(out, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE")
 	for _, v := range w.VolumeList {
 		kind := "follower"
 		if v.Primary {
@@ -264,9 +230,8 @@ func (w *worker) print(out io.Writer) error {
 }
 
 func (a *app) removeWorkerCommand() *command {
-	var r remote
 	var force bool
-	cmd := &command{
+	cmd := a.clientVerb(&command{
 		Use:   "remove WORKER",
 		Short: "Take a worker out of the cluster for good",
 		Long: `Takes a worker out of the cluster for good: its id is refused from then on, and its process
@@ -276,42 +241,35 @@ anyway and reports how much is lost. Shortages that the removal causes are print
 warnings.`,
 		Example: "  tiercel workers remove n-0123456789abcdef",
 		Args:    wantArgs(1, 1, "one WORKER"),
-		RunE: func(c *command, args []string) error {
-			conn, err := a.connect(c, &r)
-			if err != nil {
-				return err
-			}
-			defer conn.Close()
-			already, before := hasLeft(c.Context(), conn, args[0]), warningsNow(c.Context(), conn)
-			lost := ""
-			err = conn.RemoveWorker(c.Context(), args[0], false)
-			if force && model.CodeOf(err) == model.CodeConflict { // the refusal names the data that is lost
-				lost, err = tiercel.Message(err), conn.RemoveWorker(c.Context(), args[0], true)
-			}
-			if err != nil {
-				return err
-			}
-			brought := warningsNow(c.Context(), conn)
-			brought = slices.DeleteFunc(brought, func(w string) bool { return slices.Contains(before, w) })
-			if lost != "" {
-				brought = append([]string{"forced although " + lost}, brought...)
-			}
-			if r.output == "json" {
-				return a.printJSON(map[string]any{
-					"worker_id": args[0], "removed": true, "already": already,
-					"warnings": append([]string{}, brought...),
-				})
-			}
-			said := " is out of the cluster for good"
-			if already {
-				said = " was out of the cluster before"
-			}
-			fmt.Fprintln(a.stdout, args[0]+said)
-			printWarnings(a.stdout, brought)
-			return nil
-		},
-	}
-	r.addTo(cmd.Flags())
+	}, func(c *command, r *remote, args []string) error {
+		already, before := hasLeft(c.Context(), r.conn, args[0]), warningsNow(c.Context(), r.conn)
+		lost := ""
+		err := r.conn.RemoveWorker(c.Context(), args[0], false)
+		if force && model.CodeOf(err) == model.CodeConflict { // the refusal names the data that is lost
+			lost, err = tiercel.Message(err), r.conn.RemoveWorker(c.Context(), args[0], true)
+		}
+		if err != nil {
+			return err
+		}
+		brought := warningsNow(c.Context(), r.conn)
+		brought = slices.DeleteFunc(brought, func(w string) bool { return slices.Contains(before, w) })
+		if lost != "" {
+			brought = append([]string{"forced although " + lost}, brought...)
+		}
+		if r.output == "json" {
+			return a.printJSON(map[string]any{
+				"worker_id": args[0], "removed": true, "already": already,
+				"warnings": append([]string{}, brought...),
+			})
+		}
+		said := " is out of the cluster for good"
+		if already {
+			said = " was out of the cluster before"
+		}
+		fmt.Fprintln(a.stdout, args[0]+said)
+		printWarnings(a.stdout, brought)
+		return nil
+	})
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
 	return cmd
 }
@@ -333,23 +291,6 @@ func warningsNow(ctx context.Context, conn *tiercel.Client) []string {
 		texts = append(texts, w.Text)
 	}
 	return texts
-}
-
-// fetch asks a server for one document, and returns it as a value and as the server sent it.
-// For --output json the latter is enough, so no error is returned if only the value is missing.
-func fetch[T any](
-	a *app, c *command, r *remote, ask func(context.Context, *tiercel.Client) (T, error),
-) (answer T, raw json.RawMessage, err error) {
-	conn, err := a.connect(c, r)
-	if err != nil {
-		return answer, nil, err
-	}
-	defer conn.Close()
-	answer, err = ask(tiercel.KeepRaw(c.Context(), &raw), conn)
-	if raw != nil && r.output == "json" {
-		err = nil
-	}
-	return answer, raw, err
 }
 
 // text returns *s, or "" for nil.

@@ -50,11 +50,9 @@ type Live struct {
 // Open reads the files; the error lists all that is wrong with them.
 func Open(files Files, now func() time.Time) (*Live, error) {
 	l := &Live{files: files, now: now}
-	read, problems := load(files, now())
-	if len(problems) > 0 {
-		return nil, errors.Join(problems...)
+	if err := l.Reload(); err != nil {
+		return nil, err
 	}
-	l.current.Store(read)
 	return l, nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"math/big"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -159,14 +158,9 @@ func newKey() (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// sign makes a certificate for key and writes both to the files of pair.
+// sign makes a certificate for key and writes both to the files of pair. Package x509 draws the serial number.
 func sign(template, parent *x509.Certificate, key, parentKey *ecdsa.PrivateKey, pair Pair, replace bool) error {
 	const op = "make a certificate"
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return model.Errorf(model.CodeInternal, op, "no serial number can be drawn: %w", err)
-	}
-	template.SerialNumber = serial
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, parentKey)
 	if err != nil {
 		return model.Errorf(model.CodeInternal, op, "it cannot be signed: %w", err)

@@ -3,7 +3,6 @@ package dev
 import (
 	"context"
 	"crypto/rand"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/certs"
 	"tiercel/cmd/tiercel/internal/tokens"
 	"tiercel/httpapi/api"
 )
@@ -94,12 +94,10 @@ func (c *cluster) linkTo(ctx context.Context, target *cluster) error {
 		if err != nil {
 			return err
 		}
-		ca, err := os.ReadFile(c.secured.ca())
-		if err != nil {
+		if o.Authorities, err = certs.Authorities(c.secured.ca()); err != nil {
 			return err
 		}
-		o.Token, o.Authorities, asked.TokenName = strings.TrimSpace(string(token)), x509.NewCertPool(), linkName
-		o.Authorities.AppendCertsFromPEM(ca)
+		o.Token, asked.TokenName = strings.TrimSpace(string(token)), linkName
 	}
 	conn, err := tiercel.New(o)
 	if err != nil {

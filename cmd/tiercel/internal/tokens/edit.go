@@ -5,33 +5,38 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/sys/unix"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/atomicfile"
 )
 
 // Add appends a token to a file, creating the file if needed. Existing entries and comments are kept. The result is
 // checked before it is written.
 func Add(path string, e access.Entry) error {
-	const op = "add a token"
-	l := line{Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, SHA256: e.Hash.String()}
-	if !e.Expires.IsZero() {
-		l.Expires = e.Expires.UTC().Format(time.RFC3339)
-	}
-	return edit(op, path, "tokens", true, func(list *yaml.Node) error {
-		if named(list, e.Name) >= 0 {
+	return add(path, "token", e.Name, line{grantOf(e), e.Hash.String()})
+}
+
+// AddKey appends an S3 key to a file, creating the file if needed. Afterwards only its owner can read the file.
+func AddKey(path string, k access.Key) error {
+	return add(path, "key", k.Name, keyLine{grantOf(k.Entry), k.Access, k.Secret})
+}
+
+// add appends an item to the list of its kind: "token" or "key".
+func add(path, kind, name string, item any) error {
+	op := "add a " + kind
+	return edit(op, path, kind+"s", true, func(list *yaml.Node) error {
+		if named(list, name) >= 0 {
 			return model.Errorf(model.CodeConflict, op,
-				"%s has a token %q already; give the new one another name, or replace it: "+
-					"'tiercel token revoke %s --file %s', then this again", path, e.Name, e.Name, path)
+				"%s has a %s %q already; give the new one another name, or replace it: "+
+					"'tiercel %[2]s revoke %[3]s --file %[1]s', then this again", path, kind, name)
 		}
 		var made yaml.Node
-		if err := made.Encode(l); err != nil {
+		if err := made.Encode(item); err != nil {
 			return err
 		}
 		list.Style = 0 // turn [] into a block list
@@ -41,53 +46,20 @@ func Add(path string, e access.Entry) error {
 }
 
 // Remove deletes the named token, or returns not_found.
-func Remove(path, name string) error {
-	const op = "revoke a token"
-	return edit(op, path, "tokens", false, func(list *yaml.Node) error {
-		if i := named(list, name); i >= 0 {
-			list.Content = append(list.Content[:i:i], list.Content[i+1:]...)
-			return nil
-		}
-		return model.Errorf(model.CodeNotFound, op,
-			"there is no token %q in %s; 'tiercel token list --file %s' shows them", name, path, path)
-	})
-}
-
-// AddKey appends an S3 key to a file, creating the file if needed. Afterwards only its owner can read the file.
-func AddKey(path string, k access.Key) error {
-	const op = "add a key"
-	l := keyLine{
-		Name: k.Name, Role: k.Role, Tenant: k.Tenant, Cluster: k.Cluster, AccessKey: k.Access, SecretKey: k.Secret,
-	}
-	if !k.Expires.IsZero() {
-		l.Expires = k.Expires.UTC().Format(time.RFC3339)
-	}
-	return edit(op, path, "keys", true, func(list *yaml.Node) error {
-		if named(list, k.Name) >= 0 {
-			return model.Errorf(model.CodeConflict, op,
-				"%s has a key %q already; give the new one another name, or replace it: "+
-					"'tiercel key revoke %s --file %s', then this again", path, k.Name, k.Name, path)
-		}
-		var made yaml.Node
-		if err := made.Encode(l); err != nil {
-			return err
-		}
-		list.Style = 0
-		list.Content = append(list.Content, &made)
-		return nil
-	})
-}
+func Remove(path, name string) error { return remove(path, "token", name) }
 
 // RemoveKey deletes the named key, or returns not_found.
-func RemoveKey(path, name string) error {
-	const op = "revoke a key"
-	return edit(op, path, "keys", false, func(list *yaml.Node) error {
+func RemoveKey(path, name string) error { return remove(path, "key", name) }
+
+func remove(path, kind, name string) error {
+	op := "revoke a " + kind
+	return edit(op, path, kind+"s", false, func(list *yaml.Node) error {
 		if i := named(list, name); i >= 0 {
 			list.Content = append(list.Content[:i:i], list.Content[i+1:]...)
 			return nil
 		}
 		return model.Errorf(model.CodeNotFound, op,
-			"there is no key %q in %s; 'tiercel key list --file %s' shows them", name, path, path)
+			"there is no %s %q in %s; 'tiercel %[1]s list --file %[3]s' shows them", kind, name, path)
 	})
 }
 
@@ -185,24 +157,13 @@ func listOf(doc *yaml.Node, section string) *yaml.Node {
 
 // replace swaps a file for another in one step: a server reads the old or the new one.
 func replace(path string, text []byte, mode os.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-*")
-	if err != nil {
+	return atomicfile.Write(path, func(f *os.File) error {
+		if err := errors.Join(keepOwner(f, path), f.Chmod(mode)); err != nil {
+			return err
+		}
+		_, err := f.Write(text)
 		return err
-	}
-	err = errors.Join(keepOwner(f, path), f.Chmod(mode))
-	if err == nil {
-		_, err = f.Write(text)
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return syncDir(filepath.Dir(path))
+	})
 }
 
 // keepOwner gives f the owner and group of the file that it replaces. Otherwise a node that runs as its own user
@@ -221,13 +182,4 @@ func keepOwner(f *os.File, replaced string) error {
 		return fmt.Errorf("it would lose its owner or group; edit it as root: %w", err)
 	}
 	return nil
-}
-
-// syncDir makes the new name durable: a token that was revoked stays so after a crash.
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

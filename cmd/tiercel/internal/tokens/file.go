@@ -38,25 +38,43 @@ func (p *Problems) Error() string {
 	return b.String()
 }
 
-// line is one token as the file has it.
-type line struct {
+// grant has the fields that tokens and keys share in the file.
+type grant struct {
 	Name    string     `yaml:"name"`
 	Role    model.Role `yaml:"role"`
 	Tenant  string     `yaml:"tenant,omitempty"`
 	Cluster bool       `yaml:"cluster,omitempty"`
 	Expires string     `yaml:"expires,omitempty"`
-	SHA256  string     `yaml:"sha256"`
+}
+
+func grantOf(e access.Entry) grant {
+	g := grant{Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster}
+	if !e.Expires.IsZero() {
+		g.Expires = e.Expires.UTC().Format(time.RFC3339)
+	}
+	return g
+}
+
+// entry reverses grantOf. An error is about the expiry; the other fields are set in any case.
+func (g grant) entry() (e access.Entry, err error) {
+	e = access.Entry{Name: g.Name, Role: g.Role, Tenant: g.Tenant, Cluster: g.Cluster}
+	if g.Expires != "" {
+		e.Expires, err = ParseTime(g.Expires)
+	}
+	return e, err
+}
+
+// line is one token as the file has it.
+type line struct {
+	grant  `yaml:",inline"`
+	SHA256 string `yaml:"sha256"`
 }
 
 // keyLine is one key of S3 as the file has it.
 type keyLine struct {
-	Name      string     `yaml:"name"`
-	Role      model.Role `yaml:"role"`
-	Tenant    string     `yaml:"tenant,omitempty"`
-	Cluster   bool       `yaml:"cluster,omitempty"`
-	Expires   string     `yaml:"expires,omitempty"`
-	AccessKey string     `yaml:"access_key"`
-	SecretKey string     `yaml:"secret_key"`
+	grant     `yaml:",inline"`
+	AccessKey string `yaml:"access_key"`
+	SecretKey string `yaml:"secret_key"`
 }
 
 type document struct {
@@ -140,15 +158,9 @@ func decode(text []byte) (*access.Table, []error) {
 	}
 	keys := make([]access.Key, len(doc.Keys))
 	for i, l := range doc.Keys {
-		keys[i] = access.Key{
-			Entry: access.Entry{Name: l.Name, Role: l.Role, Tenant: l.Tenant, Cluster: l.Cluster}, Access: l.AccessKey,
-			Secret: l.SecretKey,
-		}
-		if l.Expires == "" {
-			continue
-		}
-		var err error
-		if keys[i].Expires, err = ParseTime(l.Expires); err != nil {
+		e, err := l.entry()
+		keys[i] = access.Key{Entry: e, Access: l.AccessKey, Secret: l.SecretKey}
+		if err != nil {
 			problems = append(problems, fmt.Errorf("key %d (%s): expires: %w", i+1, l.Name, err))
 		}
 	}
@@ -162,12 +174,9 @@ func decode(text []byte) (*access.Table, []error) {
 
 // into fills e from the line, and returns the errors in its expiry and hash.
 func (l *line) into(e *access.Entry, number int) (problems []error) {
-	*e = access.Entry{Name: l.Name, Role: l.Role, Tenant: l.Tenant, Cluster: l.Cluster}
 	var err error
-	if l.Expires != "" {
-		if e.Expires, err = ParseTime(l.Expires); err != nil {
-			problems = append(problems, fmt.Errorf("expires: %w", err))
-		}
+	if *e, err = l.entry(); err != nil {
+		problems = append(problems, fmt.Errorf("expires: %w", err))
 	}
 	if l.SHA256 != "" {
 		if e.Hash, err = access.ParseHash(l.SHA256); err != nil {
