@@ -1,7 +1,6 @@
 package actors
 
 import (
-	"encoding/hex"
 	"errors"
 	"io"
 	"slices"
@@ -54,11 +53,9 @@ func TakeOver(fs vfs.FS, random io.Reader, apply bool) (_ *Takeover, err error) 
 	if !apply {
 		return t, nil
 	}
-	var fork [8]byte
-	if _, err := io.ReadFull(random, fork[:]); err != nil {
-		return nil, model.Errorf(model.CodeUnavailable, "take over", "no random numbers for the fork's id: %w", err)
+	if t.Fork, err = recovery.NewFork("take over", random); err != nil {
+		return nil, err
 	}
-	t.Fork = "f-" + hex.EncodeToString(fork[:])
 	return t, dir.UpdateNode(func(n *datadir.NodeFile) {
 		n.Generation, n.Fork, n.TakenOverAt, n.Superseded = t.Generation, t.Fork, t.At, t.Superseded
 	})

@@ -52,65 +52,21 @@ func (r *CommandResult) Err(op string) error {
 // ReplyHeader names the request that is answered.
 func ReplyHeader(h *Header) *Header { return &Header{Request: h.GetRequest()} }
 
-// RefusedAnswer answers a lookup with an error, in the item's own form.
+// RefusedAnswer answers a lookup with an error. Each kind of item has a kind of answer with the same name.
 func RefusedAnswer(item *LookupItem, e *Error) *LookupAnswer {
-	switch k := item.Kind.(type) {
-	case *LookupItem_Stat:
-		return &LookupAnswer{Kind: &LookupAnswer_Stat{Stat: &StatReply{Header: ReplyHeader(k.Stat.Header), Error: e}}}
-	case *LookupItem_Manifest:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_Manifest{
-				Manifest: &ReadManifestReply{Header: ReplyHeader(k.Manifest.Header), Error: e},
-			},
-		}
-	case *LookupItem_List:
-		return &LookupAnswer{Kind: &LookupAnswer_List{List: &ListReply{Header: ReplyHeader(k.List.Header), Error: e}}}
-	case *LookupItem_Status:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_Status{Status: &ClusterStatusReply{Header: ReplyHeader(k.Status.Header), Error: e}},
-		}
-	case *LookupItem_FindExtents:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_FindExtents{FindExtents: &FindExtentsReply{
-				Header: ReplyHeader(k.FindExtents.Header), Error: e,
-			}},
-		}
-	case *LookupItem_DescribeVolumes:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_DescribeVolumes{DescribeVolumes: &DescribeVolumesReply{
-				Header: ReplyHeader(k.DescribeVolumes.Header), Error: e,
-			}},
-		}
-	case *LookupItem_QuotaStand:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_QuotaStand{QuotaStand: &QuotaStandReply{
-				Header: ReplyHeader(k.QuotaStand.Header), Error: e,
-			}},
-		}
-	case *LookupItem_ListTenants:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_ListTenants{ListTenants: &ListTenantsReply{
-				Header: ReplyHeader(k.ListTenants.Header), Error: e,
-			}},
-		}
-	case *LookupItem_SurveyUsage:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_SurveyUsage{SurveyUsage: &SurveyUsageReply{
-				Header: ReplyHeader(k.SurveyUsage.Header), Error: e,
-			}},
-		}
-	case *LookupItem_Link:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_Link{Link: &ReadLinkReply{Header: ReplyHeader(k.Link.Header), Error: e}},
-		}
-	case *LookupItem_FindAffected:
-		return &LookupAnswer{
-			Kind: &LookupAnswer_FindAffected{FindAffected: &FindAffectedReply{
-				Header: ReplyHeader(k.FindAffected.Header), Error: e,
-			}},
-		}
+	answer := &LookupAnswer{}
+	in, out := item.ProtoReflect(), answer.ProtoReflect()
+	if kind := in.WhichOneof(in.Descriptor().Oneofs().ByName("kind")); kind != nil {
+		request := in.Get(kind).Message().Interface().(Headed)
+		reply := out.Mutable(out.Descriptor().Fields().ByName(kind.Name())).Message()
+		fillRefusal(reply, ReplyHeader(request.GetHeader()), e)
 	}
-	return &LookupAnswer{}
+	return answer
+}
+
+// StatusLookup returns a lookup of the cluster's status with the given request number.
+func StatusLookup(request uint64, status *ClusterStatus) *Lookup {
+	return &Lookup{Header: &Header{Request: request}, Items: []*LookupItem{{Kind: &LookupItem_Status{Status: status}}}}
 }
 
 // CopyCommand copies a command's own fields but the reservation it settles, which
@@ -147,4 +103,9 @@ func (x *VolumeRow) MemberOn(node string) *VolumeMember {
 		}
 	}
 	return nil
+}
+
+// Active reports whether a job is running or paused. It is false for nil.
+func (x *JobRow) Active() bool {
+	return x.GetState() == JobState_RUNNING || x.GetState() == JobState_PAUSED
 }

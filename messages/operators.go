@@ -55,8 +55,12 @@ func (r *OperatorRequest) Refusal(h *Header, e *Error) Answer {
 	if err != nil {
 		panic(err) // a test looks at every request
 	}
-	reply := t.New()
-	fields := t.Descriptor().Fields()
+	return fillRefusal(t.New(), h, e)
+}
+
+// fillRefusal sets the header and the error of an empty reply.
+func fillRefusal(reply protoreflect.Message, h *Header, e *Error) Answer {
+	fields := reply.Descriptor().Fields()
 	if h != nil {
 		reply.Set(fields.ByName("header"), protoreflect.ValueOfMessage(h.ProtoReflect()))
 	}

@@ -88,7 +88,7 @@ func (s *Service) Add(ctx context.Context, asked *messages.LinkRow) (*messages.L
 	if err != nil {
 		return nil, err
 	}
-	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: row.Scope.Name}, nil, false)
+	page, err := s.named(ctx, row.Scope.Name)
 	if err == nil && sameLink(page.Link, row) {
 		if row = page.Link; row.Dial == nil || row.Report.Peer != nil {
 			return s.Status(ctx, row.Scope.Name)
@@ -122,7 +122,7 @@ func removal() *messages.ChangeLink {
 // Remove ends a link. All files stay, and become writable. It reports whether the other cluster has removed its end,
 // too: only the cluster that drives the link can ask it to.
 func (s *Service) Remove(ctx context.Context, name string) (both bool, err error) {
-	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
+	page, err := s.named(ctx, name)
 	if err == nil {
 		err = s.ownEnd(page.Link).change(ctx, removal())
 	}
@@ -136,6 +136,11 @@ func (s *Service) Remove(ctx context.Context, name string) (both bool, err error
 }
 
 func (s *Service) ownEnd(row *messages.LinkRow) *end { return &end{site: s.answer, ref: refOf(row)} }
+
+// named reads a link of this cluster by its name.
+func (s *Service) named(ctx context.Context, name string) (*messages.LinkPage, error) {
+	return s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
+}
 
 // withPeer calls the other cluster of a link that this one drives, for a short time.
 func (s *Service) withPeer(ctx context.Context, row *messages.LinkRow, use func(context.Context, *end) error) error {
@@ -151,7 +156,7 @@ func (s *Service) withPeer(ctx context.Context, row *messages.LinkRow, use func(
 // Status describes a link. The cluster that drives it asks the other one now; the other one has the driver's last
 // report, which is about a second old.
 func (s *Service) Status(ctx context.Context, name string) (*messages.LinkStatus, error) {
-	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
+	page, err := s.named(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +180,7 @@ func (s *Service) Status(ctx context.Context, name string) (*messages.LinkStatus
 func (s *Service) List(ctx context.Context) (all []*messages.LinkStatus, err error) {
 	names, err := s.cfg.Cluster.ReadLink(ctx, nil, &messages.LinkQuery{Of: messages.LinkQuery_NAMES}, false)
 	for _, name := range names.GetNames() {
-		switch page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false); {
+		switch page, err := s.named(ctx, name); {
 		case err == nil:
 			all = append(all, link.Status(page.Link, page.Site))
 		case model.CodeOf(err) != model.CodeNotFound:
@@ -190,7 +195,7 @@ func (s *Service) List(ctx context.Context) (all []*messages.LinkStatus, err err
 func (s *Service) Configure(
 	ctx context.Context, name string, edit func(*messages.LinkSettings),
 ) (*messages.LinkStatus, error) {
-	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
+	page, err := s.named(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +210,7 @@ func (s *Service) Configure(
 
 // Redial changes the endpoints or the token of a link, if the same cluster answers with them.
 func (s *Service) Redial(ctx context.Context, name string, edit func(*messages.LinkDial)) error {
-	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
+	page, err := s.named(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -272,7 +277,7 @@ const promotionEpochs = 3
 // Promote makes this cluster the source at once, without the other one. In the answer, CompleteUntilUnixMs is the
 // moment up to which it has all changes of the old source.
 func (s *Service) Promote(ctx context.Context, name string) (*messages.LinkStatus, error) {
-	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
+	page, err := s.named(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -306,7 +311,7 @@ func (s *Service) Held(ctx context.Context, name, after string, limit uint32) (*
 
 // Conflicts returns a page of the versions that lost a conflict in this cluster, at their link.ConflictPath.
 func (s *Service) Conflicts(ctx context.Context, name, after string, limit uint32) (*messages.ListReply, error) {
-	page, err := s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, nil, false)
+	page, err := s.named(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package links
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
 	"path"
 	"slices"
 
@@ -160,24 +159,10 @@ func (s *Service) removeParts(ctx context.Context, u upload, parts []*messages.L
 	return nil
 }
 
-// sumOf returns the size and the CRC-32C of the parts' content, joined in order. A CRC is a polynomial over GF(2):
-// appending n bytes multiplies it by x^(8n).
+// sumOf returns the size and the checksum of the concatenated parts.
 func sumOf(parts []*messages.ListedFile) (size uint64, crc uint32) {
 	for _, f := range parts {
-		for n, power := f.Row.SizeBytes, uint32(1<<(31-8)); n > 0; n, power = n>>1, multiply(power, power) {
-			if n&1 == 1 {
-				crc = multiply(crc, power)
-			}
-		}
-		size, crc = size+f.Row.SizeBytes, crc^f.Row.Crc32C
+		size, crc = size+f.Row.SizeBytes, model.JoinChecksums(crc, f.Row.Crc32C, f.Row.SizeBytes)
 	}
 	return size, crc
-}
-
-// multiply returns a*b modulo the Castagnoli polynomial. The highest bit is the coefficient of x^0.
-func multiply(a, b uint32) (product uint32) {
-	for ; a != 0; a, b = a<<1, b>>1^(b&1)*crc32.Castagnoli {
-		product ^= (a >> 31) * b
-	}
-	return product
 }

@@ -22,9 +22,7 @@ func Export(opt Options, w io.Writer) (count int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := s.survey(&Report{}); err != nil {
-		return 0, err
-	}
+	s.survey(&Report{})
 	out := tar.NewWriter(w)
 	for _, item := range s.sorted() {
 		body, err := s.read(s.items[item])
@@ -70,8 +68,8 @@ func (s *sources) addExport(from Dir) error {
 	if err != nil {
 		return err
 	}
-	at := &position{r: io.NewSectionReader(f, 0, size)}
-	in := tar.NewReader(at)
+	file := io.NewSectionReader(f, 0, size)
+	in := tar.NewReader(file)
 	for {
 		head, err := in.Next()
 		switch {
@@ -82,23 +80,12 @@ func (s *sources) addExport(from Dir) error {
 				from.Name, err)
 		}
 		if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {
+			offset, _ := file.Seek(0, io.SeekCurrent) // the tar reader does not read ahead
 			s.items[item] = append(s.items[item], place{
-				file: f, at: volume.Placed{Offset: at.offset, BodyBytes: uint64(head.Size)},
+				file: f, at: volume.Placed{Offset: uint64(offset), BodyBytes: uint64(head.Size)},
 			})
 		}
 	}
-}
-
-// position counts the bytes that a tar reader has read. After a header, that is the offset of the content.
-type position struct {
-	r      io.Reader
-	offset uint64
-}
-
-func (p *position) Read(b []byte) (int, error) {
-	n, err := p.r.Read(b)
-	p.offset += uint64(n)
-	return n, err
 }
 
 // content reads a part of the archive from a copy of its volume, or from an exported file.

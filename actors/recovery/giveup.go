@@ -195,12 +195,12 @@ func (k *fileSaver) tenant(name string, from uint64) (err error) {
 			if !k.unsure {
 				k.part.Paths = append(k.part.Paths, pathHash(name, f.Path))
 			}
-			if f.Row.Version < from && !slices.ContainsFunc(k.extents(f.Row), k.movedContent.has) {
+			if f.Row.Version < from && !slices.ContainsFunc(k.cat.Extents(f.Row), k.movedContent.has) {
 				continue
 			}
 			if !k.readable(f.Row) {
 				away := &messages.LostFile{Tenant: name, Path: f.Path, Row: proto.CloneOf(f.Row)}
-				away.Row.Extents = k.extents(f.Row)
+				away.Row.Extents = k.cat.Extents(f.Row)
 				k.part.Away = append(k.part.Away, away)
 				continue
 			}
@@ -217,16 +217,9 @@ func (k *fileSaver) tenant(name string, from uint64) (err error) {
 	return nil
 }
 
-func (k *fileSaver) extents(row *messages.FileRow) []*messages.Extent {
-	if row.Manifest != 0 {
-		return k.cat.Manifest(row.Manifest, 0, int(row.ManifestExtents))
-	}
-	return row.Extents
-}
-
 // readable reports whether this node has all content of a file, intact.
 func (k *fileSaver) readable(row *messages.FileRow) bool {
-	return !slices.ContainsFunc(k.extents(row), func(e *messages.Extent) bool {
+	return !slices.ContainsFunc(k.cat.Extents(row), func(e *messages.Extent) bool {
 		_, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
 			e.BodyBytes, nil)
 		return err != nil
@@ -249,7 +242,7 @@ func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
 	if err := out.WriteHeader(head); err != nil {
 		return err
 	}
-	for _, e := range k.extents(f.Row) {
+	for _, e := range k.cat.Extents(f.Row) {
 		body, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
 			e.BodyBytes, nil)
 		if err != nil {

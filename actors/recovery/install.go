@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -84,10 +85,7 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 	if err = w.Reset(index, term); err == nil {
 		err = w.Append(&wal.HardState{Term: term, Commit: index}, nil, true)
 	}
-	if closeErr := w.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	if err = cmp.Or(err, w.Close()); err != nil {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {

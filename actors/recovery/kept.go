@@ -129,7 +129,6 @@ type keptTar struct {
 	fs        vfs.FS
 	tmp, name string
 	file      vfs.File
-	at        int64
 	tar       *tar.Writer
 }
 
@@ -148,15 +147,8 @@ func (k *fileSaver) newTar(tenant string) (*keptTar, error) {
 	if t.file, err = k.fs.Create(t.tmp); err != nil {
 		return nil, err
 	}
-	t.tar = tar.NewWriter(t)
+	t.tar = tar.NewWriter(io.NewOffsetWriter(t.file, 0))
 	return t, nil
-}
-
-// Write appends to the file.
-func (t *keptTar) Write(p []byte) (int, error) {
-	n, err := t.file.WriteAt(p, t.at)
-	t.at += int64(n)
-	return n, err
 }
 
 func (t *keptTar) close(whole bool) error {

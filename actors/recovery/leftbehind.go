@@ -26,7 +26,10 @@ type Left struct {
 // LeftBehind returns the content that a takeover on this stopped node would lose with the members in gone. self and
 // gone are Raft ids. It reads the log to its end and changes nothing.
 func LeftBehind(op string, fs vfs.FS, self uint64, gone []uint64) (*Left, error) {
-	b, err := newestState(op, fs)
+	b, err := newestSnapshot(op, fs)
+	if err == nil {
+		err = b.applyLog(fs, math.MaxUint64, nil) // also the entries that are not known to be committed
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -34,18 +37,6 @@ func LeftBehind(op string, fs vfs.FS, self uint64, gone []uint64) (*Left, error)
 		return volume.Size(fs, model.Tier(row.Tier), model.VolumeID(row.Id))
 	}
 	return leftBehind(b.cat, self, here, gone), nil
-}
-
-// newestState returns the catalog of a stopped node at the end of its log.
-func newestState(op string, fs vfs.FS) (*base, error) {
-	b, err := newestSnapshot(op, fs)
-	if err == nil {
-		err = b.applyLog(fs, math.MaxUint64, nil)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return b, nil
 }
 
 // newestSnapshot returns the newest intact snapshot.
@@ -94,8 +85,12 @@ func eachEntry(fs vfs.FS, from, to uint64, each func(*wal.Entry) error) error {
 		return err
 	}
 	defer w.Close() // nothing was appended
-	last := min(rec.Last, to)
-	for at := max(from, rec.First); at <= last; {
+	return readEntries(w, max(from, rec.First), min(rec.Last, to), each)
+}
+
+// readEntries calls each with the entries from first to last.
+func readEntries(w *wal.Log, first, last uint64, each func(*wal.Entry) error) error {
+	for at := first; at <= last; {
 		entries, err := w.Entries(at, last+1, logChunk)
 		if err != nil {
 			return err
@@ -129,7 +124,7 @@ func leftBehind(cat *catalog.Catalog, raftID uint64, here func(*messages.VolumeR
 			slices.ContainsFunc(row.Members, elsewhere) {
 			continue
 		}
-		if slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == self }) {
+		if row.MemberOn(self) != nil {
 			held[row.Id] = here(row)
 		}
 		if held[row.Id] < max(row.CommittedEnd, row.SealedEnd) {

@@ -60,19 +60,13 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 			rec.First, snapshot)
 	}
 	end.Last, end.Committed = max(rec.Last, snapshot), max(rec.State.Commit, snapshot)
-	for at := snapshot + 1; at <= rec.Last; {
-		entries, err := w.Entries(at, rec.Last+1, logChunk)
-		if err != nil {
-			return nil, err
-		}
-		for i := range entries {
-			e := &entries[i]
-			if end.Conf, err = logconf.Fold(end.Conf, e.Index, raftpb.EntryType(e.Kind), e.Data, before); err != nil {
-				return nil, err
-			}
-			end.note(e)
-		}
-		at += uint64(len(entries))
+	err = readEntries(w, snapshot+1, rec.Last, func(e *wal.Entry) (err error) {
+		end.note(e)
+		end.Conf, err = logconf.Fold(end.Conf, e.Index, raftpb.EntryType(e.Kind), e.Data, before)
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	return end, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"math"
 	"path"
 
 	"github.com/cespare/xxhash/v2"
@@ -57,22 +58,14 @@ func writeFile(fs vfs.FS, name string, data []byte) error {
 func readLostPart(fsys vfs.FS, dir string) (*messages.LostPart, error) {
 	const op = "read the lost part of the log"
 	name := path.Join(dir, lostPartFile)
-	f, err := fsys.OpenReadOnly(name)
+	data, err := vfs.ReadFile(fsys, name, math.MaxInt64)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, model.Errorf(model.CodeNotFound, op, "there is no %s", name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() // it was only read
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	data, part := make([]byte, size), &messages.LostPart{}
-	if _, err := f.ReadAt(data, 0); err != nil && size > 0 {
-		return nil, err
-	}
+	part := &messages.LostPart{}
 	end := len(data) - crc32.Size
 	if end < 0 || binary.LittleEndian.Uint32(data[end:]) != crc32.Checksum(data[:end], castagnoli) ||
 		proto.Unmarshal(data[:end], part) != nil {

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"hash/crc32"
 	"math"
 	"slices"
@@ -39,10 +40,7 @@ func (r *rebuilding) rebuild(fork string, founder model.NodeID) error {
 		&messages.Command{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
 			Generation: r.report.Generation, Fork: fork, Cause: "recovered by an operator", Founder: string(founder),
 		}}})
-	if err == nil {
-		err = r.refusedBy(res)
-	}
-	if err != nil {
+	if err := cmp.Or(err, r.refusedBy(res)); err != nil {
 		return err
 	}
 	for _, step := range []func() error{r.removeLimits, r.volumes, r.keepRecords, r.uploads} {
@@ -90,10 +88,7 @@ func (r *rebuilding) removeLimits() error {
 		res, err := r.apply(&messages.Command{
 			Kind: &messages.Command_RemoveQuota{RemoveQuota: &messages.RemoveQuota{Tenant: tenant}},
 		})
-		if err == nil {
-			err = r.refusedBy(res)
-		}
-		if err != nil {
+		if err := cmp.Or(err, r.refusedBy(res)); err != nil {
 			return err
 		}
 	}
@@ -182,11 +177,7 @@ func (r *rebuilding) unknown(id model.VolumeID, rec volume.Record, at volume.Pla
 func (r *rebuilding) keep(id model.VolumeID, copies []held, rec volume.Record, at volume.Placed) error {
 	f := Found{Tenant: rec.Tenant, Original: rec.Path, Bytes: at.BodyBytes}
 	f.Path = archive.LostPath(r.report.Generation, rec.Path, uint64(id), at.Offset, rec.Part)
-	places := make([]place, 0, len(copies))
-	for _, c := range copies {
-		places = append(places, place{dir: c.dir, volume: id, at: at})
-	}
-	body, err := r.read(places)
+	body, err := r.read(placesOf(copies, at))
 	if err != nil {
 		f.Reason = text(err)
 		r.report.NotFound = append(r.report.NotFound, f)
@@ -283,10 +274,7 @@ func (r *rebuilding) readUpload(u catalog.OpenUpload) (crc uint32, path string, 
 			placed := volume.Placed{
 				Offset: e.Offset, RecordBytes: e.RecordBytes, BodyBytes: e.BodyBytes, HeaderCRC: e.HeaderCrc32C,
 			}
-			var places []place
-			for _, c := range r.copies(model.VolumeID(e.Volume)) {
-				places = append(places, place{dir: c.dir, volume: model.VolumeID(e.Volume), at: placed})
-			}
+			places := placesOf(r.copies(model.VolumeID(e.Volume)), placed)
 			if len(places) == 0 {
 				return 0, "", model.Errorf(model.CodeUnavailable, op,
 					"a piece of it is in volume %d, which is in none of the directories", e.Volume)

@@ -113,9 +113,7 @@ func Recover(opt Options) (_ *Report, err error) {
 		return nil, err
 	}
 	report := &Report{}
-	if err := s.survey(report); err != nil {
-		return nil, err
-	}
+	s.survey(report)
 	for _, from := range opt.Carried {
 		if err := s.addExport(from); err != nil {
 			return nil, err
@@ -135,7 +133,7 @@ func Recover(opt Options) (_ *Report, err error) {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"generation %d has been seen here; the next is %d", opt.Generation, report.Generation)
 	}
-	fork, err := newFork(op, opt.Random)
+	fork, err := NewFork(op, opt.Random)
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +195,8 @@ func (s *sources) nextGeneration(known uint64) uint64 {
 	return known + 1
 }
 
-func newFork(op string, random io.Reader) (string, error) {
+// NewFork draws the id of a fork, which tells two recoveries or take-overs of one generation apart.
+func NewFork(op string, random io.Reader) (string, error) {
 	var raw [8]byte
 	if _, err := io.ReadFull(random, raw[:]); err != nil {
 		return "", model.Errorf(model.CodeUnavailable, op, "no random numbers for the fork's id: %w", err)
@@ -236,13 +235,7 @@ func (s *sources) base(opt Options, report *Report) (*base, error) {
 }
 
 // text returns an error without operation and code, for people.
-func text(err error) string {
-	var e *model.Error
-	if errors.As(err, &e) {
-		return e.Message
-	}
-	return err.Error()
-}
+func text(err error) string { return messages.FromError(err).Message }
 
 // refusedBy returns the refusal of a command as an error, or nil.
 func (r *rebuilding) refusedBy(res *messages.CommandResult) error { return res.Err(r.base.op) }

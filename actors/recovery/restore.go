@@ -47,7 +47,7 @@ func Restore(opt Options) (_ *Report, err error) {
 		}
 		report.Generation = opt.Generation
 	}
-	if report.Fork, err = newFork(op, opt.Random); err != nil {
+	if report.Fork, err = NewFork(op, opt.Random); err != nil {
 		return nil, err
 	}
 	dir, err := datadir.Open(target.FS, opt.Random, true)

@@ -70,10 +70,7 @@ func (s *sources) open(d Dir, opt Options) error {
 	if err != nil {
 		return model.Errorf(model.CodeOf(err), op, "%s: %s", d.Name, text(err))
 	}
-	src := &source{name: d.Name, dir: dir, node: dir.Identity(), id: d.Node}
-	if src.id == "" {
-		src.id = src.node.NodeID
-	}
+	src := &source{name: d.Name, dir: dir, node: dir.Identity(), id: cmp.Or(d.Node, dir.Identity().NodeID)}
 	s.dirs = append(s.dirs, src)
 	first := s.dirs[0].node
 	switch {
@@ -102,7 +99,7 @@ func (s *sources) close() error {
 }
 
 // survey finds the parts of the archive by the names in their records, because there is no catalog yet.
-func (s *sources) survey(report *Report) error {
+func (s *sources) survey(report *Report) {
 	for i, d := range s.dirs {
 		report.Dirs = append(report.Dirs, DirReport{Name: d.name, Node: d.id, Founder: i == 0, Volumes: len(d.states)})
 		for _, v := range d.states {
@@ -126,7 +123,6 @@ func (s *sources) survey(report *Report) error {
 			}
 		}
 	}
-	return nil
 }
 
 // read returns the content of a record from the first copy that is intact.
@@ -159,6 +155,14 @@ func (s *sources) copies(id model.VolumeID) (out []held) {
 type held struct {
 	dir   *source
 	state volume.State
+}
+
+// placesOf returns where each copy of a volume has a record.
+func placesOf(copies []held, at volume.Placed) (places []place) {
+	for _, c := range copies {
+		places = append(places, place{dir: c.dir, volume: c.state.ID, at: at})
+	}
+	return places
 }
 
 // ids returns the ids of all volumes in all directories, in order.

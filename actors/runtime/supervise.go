@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -50,12 +51,7 @@ type supervised struct {
 // fail counts a failure at now. It returns the back-off before the restart, or
 // false when there were too many.
 func (c *supervised) fail(now time.Time) (time.Duration, bool) {
-	kept := c.failures[:0]
-	for _, at := range c.failures {
-		if now.Sub(at) < c.policy.within {
-			kept = append(kept, at)
-		}
-	}
+	kept := slices.DeleteFunc(c.failures, func(at time.Time) bool { return now.Sub(at) >= c.policy.within })
 	c.failures = append(kept, now)
 	n := len(c.failures)
 	if n > c.policy.max {

@@ -158,12 +158,8 @@ func (s *story) covers(h *host, e *messages.Extent) bool {
 	if !h.node.Up() {
 		return false
 	}
-	for _, state := range h.data.Volumes.States() {
-		if uint64(state.ID) == e.Volume && state.Generation == e.Generation && state.Damage == "" {
-			return state.Watermark >= e.Offset+e.RecordBytes
-		}
-	}
-	return false
+	state, here := h.data.Volumes.State(model.VolumeID(e.Volume))
+	return here && state.Generation == e.Generation && state.Damage == "" && state.Watermark >= e.Offset+e.RecordBytes
 }
 
 // mayBeUnreadable reports whether content of a volume may be unreadable now: a member is down temporarily, or the

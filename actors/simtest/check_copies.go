@@ -66,8 +66,8 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 
 // watchBandwidth checks invariant 10: in any second, the copy traffic stays within the limit plus the allowed burst.
 func (s *story) watchBandwidth() {
-	s.world.Tap(func(_, _ model.NodeID, message string, size int) {
-		if !strings.HasSuffix(message, ".ReadVolumeReply") || !s.limited {
+	s.watchCopied(func(size int) {
+		if !s.limited {
 			return
 		}
 		w := &s.watch.copies

@@ -2,8 +2,8 @@ package simtest
 
 import (
 	"fmt"
-	"hash/crc32"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -139,18 +139,19 @@ func (c *client) preparePut(s *step, draw int) {
 		for n := 2 + c.random.IntN(6); n > 0; n-- {
 			s.parts = append(s.parts, blob(fmt.Sprintf("%s/%d", in.value, n), 1+c.random.IntN(maxBlobBytes)))
 		}
-		s.content = nil
-		for _, p := range s.parts {
-			s.content = append(s.content, p...)
-		}
+		s.content = slices.Concat(s.parts...)
 	}
-	c.story.values.add(in.value, s.content)
-	s.file = &messages.FileAttributes{
-		Tenant: clientTenant, Path: pathOf(in.group, in.path),
-		SizeBytes: uint64(len(s.content)), Crc32C: crc32.Checksum(s.content, castagnoli),
-	}
+	s.file = c.newFile(*in, s.content)
 	if in.mustNotExist {
 		s.file.Conditions = &messages.Conditions{MustNotExist: true}
+	}
+}
+
+// newFile registers the content of a put with the checkers, and returns the attributes of its file.
+func (c *client) newFile(in input, content []byte) *messages.FileAttributes {
+	c.story.values.add(in.value, content)
+	return &messages.FileAttributes{
+		Tenant: clientTenant, Path: pathOf(in.group, in.path), SizeBytes: uint64(len(content)), Crc32C: crcOf(content),
 	}
 }
 

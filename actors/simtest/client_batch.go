@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"fmt"
-	"hash/crc32"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -21,12 +20,8 @@ func (c *client) prepareBatch(s *step) {
 			value: fmt.Sprintf("c%d.%d.%d", c.number, c.left, n),
 		}
 		content := blob(in.value, 1+c.random.IntN(maxBlobBytes))
-		c.story.values.add(in.value, content)
 		s.items = append(s.items, operation{client: c.number, in: in})
-		s.puts = append(s.puts, &messages.Put{Body: content, File: &messages.FileAttributes{
-			Tenant: clientTenant, Path: pathOf(in.group, in.path), SizeBytes: uint64(len(content)),
-			Crc32C: crc32.Checksum(content, castagnoli),
-		}})
+		s.puts = append(s.puts, &messages.Put{Body: content, File: c.newFile(in, content)})
 	}
 }
 

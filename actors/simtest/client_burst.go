@@ -2,10 +2,7 @@ package simtest
 
 import (
 	"fmt"
-	"hash/crc32"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/messages"
@@ -22,12 +19,7 @@ type pipelined struct {
 	first    uint64 // request of the first write; the others follow
 	left     int
 	sent     []operation
-	requests []headed
-}
-
-type headed interface {
-	proto.Message
-	GetHeader() *messages.Header
+	requests []messages.Headed
 }
 
 // prepareBurst makes a step of several puts and deletes of one path.
@@ -46,12 +38,9 @@ func (c *client) prepareBurst(s *step) {
 		} else {
 			in.kind, in.value = opPut, fmt.Sprintf("c%d.%d/%d", c.number, c.left, place)
 			content := blob(in.value, 1+c.random.IntN(maxBlobBytes))
-			c.story.values.add(in.value, content)
-			s.burst.requests = append(s.burst.requests, &messages.Put{Header: &messages.Header{}, Body: content,
-				File: &messages.FileAttributes{
-					Tenant: clientTenant, Path: path, SizeBytes: uint64(len(content)),
-					Crc32C: crc32.Checksum(content, castagnoli),
-				}})
+			s.burst.requests = append(s.burst.requests, &messages.Put{
+				Header: &messages.Header{}, Body: content, File: c.newFile(in, content),
+			})
 		}
 		s.burst.sent = append(s.burst.sent, operation{client: c.number, in: in, out: output{unknown: true}})
 	}

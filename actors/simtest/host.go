@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -110,7 +111,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt.License = signed.DevelopmentSet(h.story.level(), h.story.world.Now())
 	opt.Worker = &messages.WorkerRow{
 		DiskType: diskTypes[h.number%len(diskTypes)], Host: fmt.Sprintf("host-%d", h.number),
-		Rack: fmt.Sprintf("rack-%d", h.number%2), Address: rt.Address(), Version: "sim", Incarnation: incarnationOf(rt),
+		Rack: fmt.Sprintf("rack-%d", h.number%2), Address: rt.Address(), Version: "sim", Incarnation: rt.Incarnation(),
 	}
 	if h.story.params.Nodes >= 7 { // two nodes on each machine, in two datacenters
 		opt.Worker.Host, opt.Worker.Dc = fmt.Sprintf("host-%d", (h.number+1)/2), fmt.Sprintf("dc-%d", (h.number+1)/2%2)
@@ -141,12 +142,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 }
 
 // level returns the licence level with which the cluster is founded.
-func (s *story) level() license.Level {
-	if s.params.License == "" {
-		return license.Enterprise
-	}
-	return s.params.License
-}
+func (s *story) level() license.Level { return cmp.Or(s.params.License, license.Enterprise) }
 
 // manyNodes sets the options for a cluster of several nodes.
 func (s *story) manyNodes(h *host, opt *actors.Options) {
@@ -317,11 +313,4 @@ func (s *story) state() string {
 		b.WriteString("; ")
 	}
 	return b.String()
-}
-
-func incarnationOf(rt runtime.Runtime) uint64 {
-	if rt == nil {
-		return 0
-	}
-	return rt.Incarnation()
 }

@@ -2,7 +2,7 @@ package simtest
 
 import (
 	"errors"
-	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -149,16 +149,8 @@ func (h *host) putBack(old *vfs.MemFS, dirs ...string) error {
 }
 
 func copyFile(from, to *vfs.MemFS, name string) error {
-	in, err := from.OpenReadOnly(name)
+	content, err := vfs.ReadFile(from, name, math.MaxInt64)
 	if err != nil {
-		return err
-	}
-	size, err := in.Size()
-	if err != nil {
-		return err
-	}
-	content := make([]byte, size)
-	if _, err := in.ReadAt(content, 0); err != nil && err != io.EOF {
 		return err
 	}
 	out, err := to.Create(name)

@@ -102,8 +102,6 @@ type capacityRead struct {
 	extra             bool             // between two regular reports
 }
 
-func (w *Worker) onReportDue(ctx *runtime.Context) { w.readCapacity(ctx, false) }
-
 // readCapacity reads the disk's state, which is then reported. An extra reading does not
 // change when the next regular one is due.
 func (w *Worker) readCapacity(ctx *runtime.Context, extra bool) {

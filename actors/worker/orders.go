@@ -12,7 +12,7 @@ import (
 // order is a command of a master that waits until its epoch is durable.
 type order struct {
 	from *actor.PID
-	m    orderMessage
+	m    messages.Headed
 }
 
 const maxOrders = 10_000
@@ -25,9 +25,8 @@ type raised struct {
 
 // onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
 // still refused after a restart.
-func (w *Worker) onOrder(ctx *runtime.Context, m orderMessage) {
-	o := order{from: ctx.Sender(), m: m}
-	epoch := model.Epoch{Generation: m.GetHeader().GetEpochGeneration(), Term: m.GetHeader().GetEpochTerm()}
+func (w *Worker) onOrder(ctx *runtime.Context, o order) {
+	epoch := model.Epoch{Generation: o.m.GetHeader().GetEpochGeneration(), Term: o.m.GetHeader().GetEpochTerm()}
 	switch {
 	case epoch.Less(w.epoch):
 		w.refuse(ctx, o,
@@ -77,23 +76,7 @@ func (w *Worker) onRaised(ctx *runtime.Context, m *raised) {
 		w.epoch = m.epoch
 	}
 	for _, o := range orders {
-		w.again(ctx, o)
-	}
-}
-
-// again rechecks a queued order, because an even higher epoch may have arrived meanwhile.
-func (w *Worker) again(ctx *runtime.Context, o order) {
-	h := o.m.GetHeader()
-	epoch := model.Epoch{Generation: h.GetEpochGeneration(), Term: h.GetEpochTerm()}
-	switch {
-	case epoch.Less(w.epoch):
-		w.refuse(ctx, o,
-			model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
-	case epoch == w.epoch && !w.raising:
-		w.execute(ctx, o)
-	default:
-		w.orders = append(w.orders, o)
-		w.raise(ctx, epoch)
+		w.onOrder(ctx, o) // checks again: an even higher epoch may have arrived meanwhile
 	}
 }
 

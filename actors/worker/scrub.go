@@ -159,6 +159,11 @@ func (w *Worker) continueScrub(ctx *runtime.Context) {
 		return
 	}
 	s.now = c
+	w.openCheck(ctx, c)
+}
+
+// openCheck opens the copy that c checks.
+func (w *Worker) openCheck(ctx *runtime.Context, c *check) {
 	volumes := w.cfg.Volumes
 	ctx.Offload(func() any {
 		copy, err := volumes.OpenCheck(model.VolumeID(c.volume))

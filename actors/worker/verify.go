@@ -40,12 +40,7 @@ func (w *Worker) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.Ver
 	}
 	c = &check{by: byOrder, volume: m.Volume, req: req}
 	w.verifying[m.Volume] = c
-	volumes := w.cfg.Volumes
-	ctx.Offload(func() any {
-		copy, err := volumes.OpenCheck(model.VolumeID(c.volume))
-		c.copy = copy
-		return &checkOpened{check: c, err: err}
-	})
+	w.openCheck(ctx, c)
 }
 
 // sealedHere returns nil if the local copy is the sealed copy that m names, and otherwise an error with the difference.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -111,12 +110,12 @@ type volumeFenced struct {
 func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started, reportDue:
-		w.onReportDue(ctx)
+		w.readCapacity(ctx, false)
 	case *capacityRead:
 		w.onCapacityRead(ctx, m)
 	case *messages.ReportVolumes, *messages.OpenVolume, *messages.FenceVolume, *messages.SettleVolume,
 		*messages.DropCopy, *messages.VerifyCopy, *messages.ScrubCopies:
-		w.onOrder(ctx, m.(orderMessage))
+		w.onOrder(ctx, order{from: ctx.Sender(), m: m.(messages.Headed)})
 	case *raised:
 		w.onRaised(ctx, m)
 	case *volumeOpened:
@@ -376,10 +375,4 @@ func (w *Worker) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 		ctx.Log().Info("a volume stopped taking appends", "volume", m.Volume, "cause", m.Cause)
 	}
 	ctx.Send(w.master, m)
-}
-
-// orderMessage is an order of the master; its header carries the epoch.
-type orderMessage interface {
-	proto.Message
-	GetHeader() *messages.Header
 }

@@ -260,8 +260,12 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 		return c.setLicense(e, k.SetLicense)
 	case *messages.Command_NoteLicenseTime:
 		return c.noteLicenseTime(e, k.NoteLicenseTime)
-	case *messages.Command_RecoverCatalog, *messages.Command_AdoptCopy, *messages.Command_AdoptVolume:
-		return c.recovery(e)
+	case *messages.Command_RecoverCatalog:
+		return c.recoverCatalog(e, k.RecoverCatalog)
+	case *messages.Command_AdoptCopy:
+		return c.adoptCopy(k.AdoptCopy)
+	case *messages.Command_AdoptVolume:
+		return c.adoptVolume(e, k.AdoptVolume)
 	}
 	c.halt(model.CodeInternal,
 		"entry %d holds a command of kind %T that has no rule here; upgrade this node", e.index, kind)

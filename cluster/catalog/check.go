@@ -29,7 +29,7 @@ func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messa
 		return refused
 	}
 	if file.SizeBytes > model.MaxContentBytes {
-		return refuse("too_large", "field", "size_bytes", "limit", strconv.Itoa(model.MaxContentBytes))
+		return tooLarge("size_bytes", model.MaxContentBytes)
 	}
 	field := ""
 	switch {
@@ -46,7 +46,7 @@ func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messa
 	default:
 		return nil
 	}
-	return refuse("bad_field", "field", field)
+	return badField(field)
 }
 
 func validMeta(meta map[string]string) bool {

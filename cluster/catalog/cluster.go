@@ -103,9 +103,9 @@ func (c *Catalog) masterStarted(e entry, started *messages.MasterStarted) *messa
 	node, term, old := started.GetNode(), started.GetTerm(), c.cluster
 	switch {
 	case !validName(node):
-		return refuse("bad_field", "field", "node")
+		return badField("node")
 	case term == 0:
-		return refuse("bad_field", "field", "term")
+		return badField("term")
 	case started.Generation != 0 && started.Generation != old.Generation:
 		return refuse("stale_generation_of_cluster", "generation", decimal(old.Generation))
 	case term < old.Term, term == old.Term && node != old.Master:
@@ -152,12 +152,8 @@ func ReplacedFrom(cluster *messages.ClusterRow, term, index uint64) uint64 {
 // keepMaster records which node an operator wants as master. Without a node, the best candidate leads.
 func (c *Catalog) keepMaster(e entry, keep *messages.KeepMaster) *messages.CommandResult {
 	node := keep.GetNode()
-	switch w := c.workers[node]; {
-	case node == "":
-	case w == nil:
-		return refuse("no_worker", "node", node)
-	case w.State == messages.WorkerState_LEFT:
-		return refuse("worker_left", "node", node)
+	if refused := c.checkWorker(node); node != "" && refused != nil {
+		return refused
 	}
 	if c.cluster.KeptMaster != node {
 		row := c.nextCluster()
@@ -202,7 +198,7 @@ func (c *Catalog) checkStateHash(e entry, check *messages.CheckStateHash) *messa
 	at, theirs := check.GetAtIndex(), check.GetHash()
 	switch {
 	case len(theirs) != len(c.hash.bytes()):
-		return refuse("bad_field", "field", "hash")
+		return badField("hash")
 	case at >= e.index:
 		return refuse("future_hash")
 	case at != c.applied || at+1 != e.index:

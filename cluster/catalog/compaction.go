@@ -20,7 +20,7 @@ func (c *Catalog) retireVolume(e entry, retire *messages.RetireVolume) *messages
 	case refused != nil:
 		return refused
 	case !validText(retire.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	case v.row.State == messages.VolumeState_SEALED:
 		v.row.State, v.row.RetiredAt = messages.VolumeState_RETIRING, e.index
 		c.changed(v)
@@ -76,7 +76,7 @@ func (c *Catalog) forgetVolume(v *volume) {
 // since it was read, the command is refused, and the next walk finds its new extents.
 func (c *Catalog) moveExtents(move *messages.MoveExtents) *messages.CommandResult {
 	if n := len(move.GetMoves()); n == 0 || n > MaxMovesPerCommand {
-		return refuse("bad_field", "field", "moves")
+		return badField("moves")
 	}
 	h, refused := c.ownerOf(move)
 	if refused != nil {
@@ -85,7 +85,7 @@ func (c *Catalog) moveExtents(move *messages.MoveExtents) *messages.CommandResul
 	from, to := make([]*messages.Extent, 0, len(move.Moves)), make([]*messages.Extent, 0, len(move.Moves))
 	for i, m := range move.Moves {
 		if i > 0 && m.Position <= move.Moves[i-1].Position {
-			return refuse("bad_field", "field", "position")
+			return badField("position")
 		}
 		if refused := c.checkMove(h, m); refused != nil {
 			return refused

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"strconv"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -77,7 +76,7 @@ func (c *Catalog) composeParts(
 	file *messages.FileAttributes, compose *messages.ComposeFile,
 ) ([]composePart, *messages.CommandResult) {
 	if len(compose.Parts) == 0 || len(compose.Parts) > model.MaxComposeParts {
-		return nil, refuse("too_large", "field", "parts", "limit", strconv.Itoa(model.MaxComposeParts))
+		return nil, tooLarge("parts", model.MaxComposeParts)
 	}
 	parts, seen := make([]composePart, 0, len(compose.Parts)), make(map[string]bool, len(compose.Parts))
 	size, extents := uint64(0), uint64(0)
@@ -92,9 +91,9 @@ func (c *Catalog) composeParts(
 		case p.row.GetVersion() != named.GetVersion() || p.row == nil || seen[path]:
 			return nil, refuse("source_changed", "current_version", decimal(p.row.GetVersion()))
 		case c.ruleFor(file.Tenant, path) != nil && (path != file.Path || len(compose.Parts) > 1):
-			return nil, refuse("bad_field", "field", "directory") // its parts would vanish from their history
+			return nil, badField("directory") // its parts would vanish from their history
 		case p.row.SizeBytes > 0 && p.row.Tier != file.Tier:
-			return nil, refuse("bad_field", "field", "tier")
+			return nil, badField("tier")
 		case c.lostSince(p.row.Version, p.row.Extents, p.row.Manifest) != 0:
 			return nil, refuse("upload_lost", "volume", "of "+path)
 		}
@@ -107,7 +106,7 @@ func (c *Catalog) composeParts(
 	case size != file.SizeBytes:
 		return nil, refuse("size_mismatch", "size_bytes", decimal(file.SizeBytes), "held_bytes", decimal(size))
 	case extents > MaxUploadExtents:
-		return nil, refuse("too_large", "field", "extents", "limit", strconv.Itoa(MaxUploadExtents))
+		return nil, tooLarge("extents", MaxUploadExtents)
 	}
 	return parts, nil
 }

@@ -1,9 +1,8 @@
 package catalog
 
 import (
+	"slices"
 	"strconv"
-
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -127,13 +126,8 @@ func (c *Catalog) writeManifest(id, from uint64, extents []*messages.Extent) {
 
 // chunk returns the extents of one row of a manifest, or nil if there is no such row.
 func (c *Catalog) chunk(id uint64, n uint32) []*messages.Extent {
-	key := manifestKey(id, n)
-	value, ok := c.ix.Get(key)
-	if !ok {
-		return nil
-	}
 	row := &messages.ManifestRow{}
-	if !c.decode(key, value, row) {
+	if !c.get(manifestKey(id, n), row) {
 		return nil
 	}
 	return row.Extents
@@ -180,16 +174,15 @@ func (c *Catalog) Manifest(id, first uint64, most int) []*messages.Extent {
 	return out
 }
 
+// Extents returns all extents of a file, from its row or from its manifest.
+func (c *Catalog) Extents(row *messages.FileRow) []*messages.Extent {
+	if row.Manifest != 0 {
+		return c.Manifest(row.Manifest, 0, int(row.ManifestExtents))
+	}
+	return row.Extents
+}
+
 // holdsAt reports whether a manifest has exactly these extents from position first on.
 func (c *Catalog) holdsAt(id, first uint64, extents []*messages.Extent) bool {
-	held := c.Manifest(id, first, len(extents))
-	if len(held) != len(extents) {
-		return false
-	}
-	for i := range held {
-		if !proto.Equal(held[i], extents[i]) {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(c.Manifest(id, first, len(extents)), extents, sameRow)
 }

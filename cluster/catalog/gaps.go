@@ -19,9 +19,7 @@ type gap = messages.ExpiredRow_Gap
 
 func (c *Catalog) expiredOf(tenant string) *messages.ExpiredRow {
 	row := &messages.ExpiredRow{}
-	if value, ok := c.ix.Get(prefixExpired + tenant); ok {
-		c.decode(prefixExpired+tenant, value, row)
-	}
+	c.get(prefixExpired+tenant, row)
 	return row
 }
 

@@ -77,13 +77,13 @@ func (c *Catalog) createJob(e entry, create *messages.CreateJob) *messages.Comma
 func (c *Catalog) checkJob(create *messages.CreateJob) *messages.CommandResult {
 	switch {
 	case create.GetKind() == messages.JobKind_JOB_KIND_UNSPECIFIED || messages.JobKind_name[int32(create.Kind)] == "":
-		return refuse("bad_field", "field", "kind")
+		return badField("kind")
 	case !validText(create.Subject, MaxNameBytes):
-		return refuse("bad_field", "field", "subject")
+		return badField("subject")
 	case !validText(create.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	case create.Tier != 0 && !validTier(create.Tier):
-		return refuse("bad_field", "field", "tier")
+		return badField("tier")
 	}
 	if create.Kind == messages.JobKind_REBALANCE {
 		if d := c.grant().Deny(license.AutoRebalance); d != nil {
@@ -91,12 +91,7 @@ func (c *Catalog) checkJob(create *messages.CreateJob) *messages.CommandResult {
 		}
 	}
 	if create.Kind == messages.JobKind_DRAIN {
-		switch w := c.workers[create.Subject]; {
-		case w == nil:
-			return refuse("no_worker", "node", create.Subject)
-		case w.State == messages.WorkerState_LEFT:
-			return refuse("worker_left", "node", create.Subject)
-		}
+		return c.checkWorker(create.Subject)
 	}
 	return nil
 }
@@ -114,12 +109,12 @@ func (c *Catalog) updateJob(e entry, update *messages.UpdateJob) *messages.Comma
 		return refuse("stale_term", "term", decimal(old.OwnerTerm), "master", "a newer master")
 	case len(update.Blockers) > MaxJobNotes ||
 		slices.ContainsFunc(update.Blockers, func(b string) bool { return !validText(b, MaxDecisionBytes) }):
-		return refuse("bad_field", "field", "blockers")
+		return badField("blockers")
 	case len(update.Quarantined) > MaxJobNotes ||
 		slices.ContainsFunc(update.Quarantined, func(q *messages.JobQuarantine) bool {
 			return !validText(q.Reason, MaxDecisionBytes)
 		}):
-		return refuse("bad_field", "field", "quarantined")
+		return badField("quarantined")
 	}
 	row := proto.CloneOf(old)
 	row.OwnerGeneration, row.OwnerTerm, row.ChangedUnixMs =
@@ -143,9 +138,9 @@ func (c *Catalog) changeJobState(e entry, change *messages.ChangeJobState) *mess
 	case old == nil:
 		return refuse("no_job", "job", decimal(change.GetId()))
 	case change.To < messages.JobState_RUNNING || change.To > messages.JobState_CANCELLED:
-		return refuse("bad_field", "field", "to")
+		return badField("to")
 	case !validText(change.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	case old.State == change.To:
 		return &messages.CommandResult{Id: old.Id}
 	case jobEnded(old.State):
@@ -184,12 +179,8 @@ func (c *Catalog) endJob(e entry, old *messages.JobRow, to messages.JobState) {
 
 // setDraining starts or stops draining a worker.
 func (c *Catalog) setDraining(e entry, set *messages.SetDraining) *messages.CommandResult {
-	w := c.workers[set.GetNode()]
-	switch {
-	case w == nil:
-		return refuse("no_worker", "node", set.GetNode())
-	case w.State == messages.WorkerState_LEFT:
-		return refuse("worker_left", "node", set.Node)
+	if refused := c.checkWorker(set.GetNode()); refused != nil {
+		return refused
 	}
 	c.drain(set.Node, set.Draining)
 	if !set.Draining {

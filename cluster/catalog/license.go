@@ -18,9 +18,7 @@ func (c *Catalog) unlicensed(d *license.Denial) *messages.CommandResult {
 		return nil
 	}
 	res := refuse("unlicensed")
-	for name, value := range d.Facts() { // into a map: the order does not matter
-		res.Details[name] = value
-	}
+	maps.Copy(res.Details, d.Facts())
 	return explain(res)
 }
 
@@ -52,7 +50,7 @@ func wrongLicense(set *messages.SetLicense) string {
 // setLicense installs a licence.
 func (c *Catalog) setLicense(e entry, set *messages.SetLicense) *messages.CommandResult {
 	if field := wrongLicense(set); field != "" {
-		return refuse("bad_field", "field", field)
+		return badField(field)
 	}
 	next, changed, expired := license.Install(c.cluster.GetLicense(), set, e.index)
 	switch {

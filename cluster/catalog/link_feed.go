@@ -160,11 +160,7 @@ func (c *Catalog) linkEntry(l *linkEnd, path string) *messages.LinkEntry {
 
 // unreadable reports whether content of a file is lost, or in a volume all of whose copies are damaged.
 func (c *Catalog) unreadable(row *messages.FileRow) bool {
-	extents := row.Extents
-	if row.Manifest != 0 {
-		extents = c.Manifest(row.Manifest, 0, int(row.ManifestExtents))
-	}
-	return slices.ContainsFunc(extents, func(e *messages.Extent) bool {
+	return slices.ContainsFunc(c.Extents(row), func(e *messages.Extent) bool {
 		v := c.volumes[e.Volume]
 		return v != nil && (ExtentState(v.row, e) == ExtentLost || compaction.Damaged(v.row))
 	})
@@ -242,7 +238,7 @@ func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messa
 	for i, ack := range acks.GetAcks() {
 		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" ||
 			!validText(ack.GetReason(), link.MaxReasonBytes) {
-			return refuse("bad_field", "field", "acks")
+			return badField("acks")
 		}
 	}
 	for _, ack := range acks.GetAcks() {

@@ -109,7 +109,7 @@ func (c *Catalog) oldestWrite(l *linkEnd) uint64 {
 func (c *Catalog) readLinkedPaths(l *linkEnd, q *messages.LinkQuery, page *messages.LinkPage) error {
 	for i, path := range q.Paths {
 		if i >= link.MaxEntries || !link.Covers(l.row.Scope, l.row.Scope.Tenant, path) {
-			return refuse("bad_field", "field", "paths").Err("link")
+			return badField("paths").Err("link")
 		}
 		state := c.linkEntry(l, path)
 		if q.Of == messages.LinkQuery_PATHS {

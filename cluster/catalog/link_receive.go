@@ -73,7 +73,7 @@ func (c *Catalog) checkEntries(l *linkEnd, entries []*messages.LinkEntry) *messa
 		path := in.GetPath()
 		if i >= link.MaxEntries || seen[path] || c.checkName(scope.Tenant, path) != nil ||
 			!link.Covers(scope, scope.Tenant, path) {
-			return refuse("bad_field", "field", "entries")
+			return badField("entries")
 		}
 		seen[path] = true
 	}
@@ -88,7 +88,7 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 	for _, in := range entries {
 		if !link.ValidStamp(in.Stamp, l.row.Scope.Id) ||
 			in.Row != nil && c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
-			return refuse("bad_field", "field", "entries")
+			return badField("entries")
 		}
 	}
 	res := &messages.CommandResult{Version: e.index, Verdicts: make([]byte, len(entries))}

@@ -77,7 +77,7 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 		return refuse("no_link")
 	case proto.Size(change.GetDial())+proto.Size(change.GetReport()) > maxLinkFieldBytes,
 		!link.ValidTerms(change.GetMerge(), c.cluster.ClusterId, l.row.Peer):
-		return refuse("bad_field", "field", "link")
+		return badField("link")
 	}
 	c.touch(l)
 	switch k := change.Kind.(type) {
@@ -105,7 +105,7 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 	case *messages.ChangeLink_Ack:
 		return c.applyAcks(e, l, k.Ack)
 	default:
-		return refuse("bad_field", "field", "kind")
+		return badField("kind")
 	}
 	return &messages.CommandResult{Version: e.index}
 }
@@ -127,7 +127,7 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 	scope, own := asked.Scope, c.cluster.ClusterId
 	if link.CheckScope(scope) != nil || scope.Id == 0 || !validName(asked.Peer) || asked.Peer == own ||
 		scope.Founder != own && scope.Founder != asked.Peer || proto.Size(asked.Dial) > maxLinkFieldBytes {
-		return refuse("bad_field", "field", "link")
+		return badField("link")
 	}
 	if d := c.grant().Deny(license.CrossDC); d != nil {
 		return c.unlicensed(d)
@@ -141,7 +141,7 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 	case old != nil && proto.Equal(old.row.Scope, scope):
 		return &messages.CommandResult{Version: e.index}
 	case strings.HasPrefix(left, idKey(prefixLinked, scope.Id)): // its id was used before
-		return refuse("bad_field", "field", "id")
+		return badField("id")
 	case old != nil && (asked.Dial != nil || old.row.Dial != nil || old.row.Peer != asked.Peer ||
 		old.row.Scope.Tenant != scope.Tenant ||
 		old.row.Terms.Role.Source == own): // a source is never made a target without an operator of its own

@@ -57,21 +57,19 @@ func (c *Catalog) checkChange(row *messages.VolumeRow, change *messages.ChangeMe
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case len(change.Add)+len(change.Remove) == 0:
-		return refuse("bad_field", "field", "add and remove")
+		return badField("add and remove")
 	case len(change.Add) > 0 && !validNames(change.Add, MaxReplicas), len(row.Members)+len(change.Add) > 2*MaxReplicas:
-		return refuse("bad_field", "field", "add")
+		return badField("add")
 	case !validText(change.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	case !sameMembers(row.Members, change.Expect):
 		return refuse("members_changed", "volume", decimal(row.Id))
 	}
 	for _, node := range change.Add {
-		switch w := c.workers[node]; {
-		case w == nil:
-			return refuse("no_worker", "node", node)
-		case w.State == messages.WorkerState_LEFT:
-			return refuse("worker_left", "node", node)
-		case slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == node }):
+		if refused := c.checkWorker(node); refused != nil {
+			return refused
+		}
+		if row.MemberOn(node) != nil {
 			return refuse("member_already", "volume", decimal(row.Id), "node", node)
 		}
 	}
@@ -158,18 +156,16 @@ func (c *Catalog) markDamaged(e entry, mark *messages.MarkDamaged) *messages.Com
 		return refused
 	}
 	row := v.row
-	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool {
-		return m.Node == mark.Node && m.ReplicaGen == mark.ReplicaGen
-	})
+	m := row.MemberOn(mark.Node)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
-	case i < 0:
+	case m == nil || m.ReplicaGen != mark.ReplicaGen:
 		return refuse("no_member", "volume", decimal(row.Id), "node", mark.Node)
 	case !validText(mark.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	}
-	if m := row.Members[i]; m.Verified || !m.Damaged {
+	if m.Verified || !m.Damaged {
 		m.Verified, m.Damaged, m.DamagedAt = false, true, e.index
 		c.record(e, messages.EventRow_COPY_DAMAGED, &event{Worker: mark.Node, Number: row.Id, Cause: mark.Cause})
 		if compaction.Damaged(v.row) {

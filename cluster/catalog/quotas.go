@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +22,7 @@ func (c *Catalog) setQuota(e entry, set *messages.SetQuota) *messages.CommandRes
 	case model.CheckTenant(name) != nil:
 		return refuse("bad_tenant")
 	case set.LimitBytes < 0:
-		return refuse("bad_field", "field", "limit_bytes")
+		return badField("limit_bytes")
 	case !c.limited[name] && len(c.limited) >= MaxLimitedTenants:
 		return refuse("quotas_full", "tenants", strconv.Itoa(len(c.limited)))
 	}
@@ -61,14 +62,7 @@ func (c *Catalog) forgetEmpty(t *tenant) {
 }
 
 // Limited returns the names of the tenants with a limit, sorted.
-func (c *Catalog) Limited() []string {
-	names := make([]string, 0, len(c.limited))
-	for name := range c.limited {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func (c *Catalog) Limited() []string { return slices.Sorted(maps.Keys(c.limited)) }
 
 // Raises returns a tenant's row, or nil, and by how many bytes a write would raise the tenant's usage. The number may
 // be negative. It assumes that the replaced file is freed; if versioning keeps it, the commit may still be refused.

@@ -17,19 +17,6 @@ const RecoveryGap = 1 << 40
 // MaxRecoveries limits how often the catalog of one cluster is recovered.
 const MaxRecoveries = 256
 
-// recovery is dispatch for the commands of recoveries.
-func (c *Catalog) recovery(e entry) *messages.CommandResult {
-	switch k := e.cmd.Kind.(type) {
-	case *messages.Command_RecoverCatalog:
-		return c.recoverCatalog(e, k.RecoverCatalog)
-	case *messages.Command_AdoptCopy:
-		return c.adoptCopy(k.AdoptCopy)
-	case *messages.Command_AdoptVolume:
-		return c.adoptVolume(e, k.AdoptVolume)
-	}
-	return nil
-}
-
 // recoverCatalog starts a new generation of a catalog that was restored or recovered (docs/design.md "Voters"), because
 // workers refuse an older one. It removes the Raft ids and addresses of all workers. Raft ids of the old log mean
 // nothing in the new one. At the old addresses the old cluster may still be alive, and a message of a higher generation
@@ -38,13 +25,13 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	old := c.cluster
 	switch {
 	case !validName(rec.GetFork()):
-		return refuse("bad_field", "field", "fork")
+		return badField("fork")
 	case !validText(rec.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	case rec.Founder != "" && !validName(rec.Founder):
-		return refuse("bad_field", "field", "founder")
+		return badField("founder")
 	case len(old.SetAside) >= MaxRecoveries:
-		return refuse("bad_field", "field", "set_aside")
+		return badField("set_aside")
 	case rec.Generation <= old.Generation:
 		return refuse("stale_generation_of_cluster", "generation", decimal(old.Generation))
 	}
@@ -106,7 +93,7 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		return refused
 	}
 	row := v.row
-	switch w := c.workers[adopt.Node]; {
+	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case adopt.ReplicaGen == 0 ||
@@ -114,10 +101,9 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		adopt.ReplicaGen > c.cluster.NextReplicaGen+RecoveryGap:
 		return refuse("copy_too_new", "node", adopt.Node, "volume", decimal(row.Id),
 			"replica_gen", decimal(adopt.ReplicaGen))
-	case w == nil:
-		return refuse("no_worker", "node", adopt.Node)
-	case w.State == messages.WorkerState_LEFT:
-		return refuse("worker_left", "node", adopt.Node)
+	}
+	if refused := c.checkWorker(adopt.Node); refused != nil {
+		return refused
 	}
 	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == adopt.Node })
 	switch {
@@ -130,7 +116,7 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	case i >= 0:
 		row.Members[i] = &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen}
 	case len(row.Members) >= 2*MaxReplicas:
-		return refuse("bad_field", "field", "node")
+		return badField("node")
 	default:
 		row.Members = append(row.Members, &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen})
 	}
@@ -169,7 +155,7 @@ func (c *Catalog) adoptVolume(e entry, adopt *messages.AdoptVolume) *messages.Co
 		field = "cause"
 	}
 	if field != "" {
-		return refuse("bad_field", "field", field)
+		return badField(field)
 	}
 	row := &messages.VolumeRow{
 		Id: adopt.Volume, Tier: adopt.Tier, State: messages.VolumeState_SEALED, Generation: adopt.Generation,

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -165,6 +166,12 @@ func refuse(why reason, facts ...string) *messages.CommandResult {
 	return explain(&messages.CommandResult{Code: string(refusals[why].code), Details: details})
 }
 
+func badField(name string) *messages.CommandResult { return refuse("bad_field", "field", name) }
+
+func tooLarge(field string, limit uint64) *messages.CommandResult {
+	return refuse("too_large", "field", field, "limit", decimal(limit))
+}
+
 // explain adds the sentence to a refusal, because rows do not have it.
 func explain(res *messages.CommandResult) *messages.CommandResult {
 	if res.Code == "" {
@@ -175,12 +182,7 @@ func explain(res *messages.CommandResult) *messages.CommandResult {
 		return res
 	}
 	text := refusals[reason(res.Details[detailReason])].text
-	names := make([]string, 0, len(res.Details))
-	for name := range res.Details {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(res.Details)) {
 		text = strings.ReplaceAll(text, "{"+name+"}", res.Details[name])
 	}
 	res.Message = text

@@ -95,6 +95,14 @@ func (c *Catalog) encodeBuf(row proto.Message) []byte {
 	return buf
 }
 
+// get decodes the row at key. It reports false if there is none, or if it is damaged.
+func (c *Catalog) get(key string, row proto.Message) bool {
+	value, ok := c.ix.Get(key)
+	return ok && c.decode(key, value, row)
+}
+
+func sameRow[R proto.Message](a, b R) bool { return proto.Equal(a, b) }
+
 // decode reads a row. It halts the catalog if the row is damaged.
 func (c *Catalog) decode(key, value string, row proto.Message) bool {
 	c.scratch = append(c.scratch[:0], value...)

@@ -120,7 +120,7 @@ func (c *Catalog) forget(s *session, low uint64) {
 func (c *Catalog) openSession(e entry, open *messages.OpenSession) *messages.CommandResult {
 	node, incarnation := open.GetNode(), open.GetIncarnation()
 	if !validName(node) {
-		return refuse("bad_field", "field", "node")
+		return badField("node")
 	}
 	same := 0
 	ids := c.sessionsOf(node)

@@ -18,7 +18,7 @@ func (c *Catalog) setSettings(e entry, set *messages.SetSettings) *messages.Comm
 		return refuse("settings_version", "version", decimal(now))
 	}
 	if field := wrongSetting(set.GetSettings()); field != "" {
-		return refuse("bad_field", "field", field)
+		return badField(field)
 	}
 	// An unlicensed value that is set already does not keep operators from changing other settings. It is refused only
 	// if the command names it.
@@ -71,13 +71,13 @@ func (c *Catalog) setTier(e entry, set *messages.SetTier) *messages.CommandResul
 	t := set.GetTier()
 	switch {
 	case t == nil || !validTier(t.Tier):
-		return refuse("bad_field", "field", "tier")
+		return badField("tier")
 	case t.Copies > MaxReplicas:
-		return refuse("bad_field", "field", "copies")
+		return badField("copies")
 	case t.MinCopies > MaxReplicas || t.Copies != 0 && t.MinCopies > t.Copies:
-		return refuse("bad_field", "field", "min_copies")
+		return badField("min_copies")
 	case !slices.Contains([]string{"", "any", "nvme", "ssd", "hdd"}, t.DiskPreference):
-		return refuse("bad_field", "field", "disk_preference")
+		return badField("disk_preference")
 	}
 	if refused := c.checkLicensedTier(set); refused != nil {
 		return refused
@@ -96,7 +96,7 @@ func (c *Catalog) setTier(e entry, set *messages.SetTier) *messages.CommandResul
 	row.Tiers = append(row.Tiers, changed)
 	slices.SortStableFunc(row.Tiers, func(a, b *messages.TierRow) int { return int(a.Tier) - int(b.Tier) })
 	if !validTiers(row.Tiers) {
-		return refuse("bad_field", "field", "prefixes and suffixes")
+		return badField("prefixes and suffixes")
 	}
 	c.setCluster(row)
 	c.record(e, messages.EventRow_TIER_CHANGED, &event{Number: uint64(t.Tier)})

@@ -44,10 +44,10 @@ func (c *Catalog) stageExtents(e entry, stage *messages.StageExtents) *messages.
 		return refused
 	}
 	if u.row.Extents+n > MaxUploadExtents {
-		return refuse("too_large", "field", "extents", "limit", strconv.Itoa(MaxUploadExtents))
+		return tooLarge("extents", MaxUploadExtents)
 	}
 	if u.row.SizeBytes+held > model.MaxContentBytes {
-		return refuse("too_large", "field", "size_bytes", "limit", strconv.Itoa(model.MaxContentBytes))
+		return tooLarge("size_bytes", model.MaxContentBytes)
 	}
 	if stage.Upload == 0 {
 		c.uploads[u.id] = u
@@ -110,7 +110,7 @@ func (c *Catalog) commitUpload(e entry, commit *messages.CommitUpload) *messages
 		return refuse("upload_incomplete", "extents", decimal(u.row.Extents), "held_bytes", decimal(u.row.SizeBytes))
 	}
 	if u.tier != 0 && u.tier != file.Tier {
-		return refuse("bad_field", "field", "tier")
+		return badField("tier")
 	}
 	key := fileKey(file.Tenant, file.Path)
 	old := c.fileAt(key)

@@ -237,7 +237,7 @@ func (a *audit) caches() {
 		}
 	}
 	sameRules := func(x, y map[string]*messages.VersioningRow) bool {
-		return maps.EqualFunc(x, y, func(x, y *messages.VersioningRow) bool { return proto.Equal(x, y) })
+		return maps.EqualFunc(x, y, sameRow)
 	}
 	if !maps.EqualFunc(c.rules, fresh.rules, sameRules) || !proto.Equal(c.expiry, fresh.expiry) {
 		a.problem("the versioning rules or the expiry clock differ from their rows")
@@ -245,10 +245,10 @@ func (a *audit) caches() {
 	if !maps.Equal(c.limited, fresh.limited) {
 		a.problem("the tenants with a limit differ from the rows")
 	}
-	if !maps.EqualFunc(c.workers, fresh.workers, func(x, y *messages.WorkerRow) bool { return proto.Equal(x, y) }) {
+	if !maps.EqualFunc(c.workers, fresh.workers, sameRow) {
 		a.problem("the workers differ from their rows")
 	}
-	if !maps.EqualFunc(c.jobs, fresh.jobs, func(x, y *messages.JobRow) bool { return proto.Equal(x, y) }) {
+	if !maps.EqualFunc(c.jobs, fresh.jobs, sameRow) {
 		a.problem("the jobs differ from their rows")
 	}
 	have, _ := c.Workers()

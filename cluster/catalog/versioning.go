@@ -53,9 +53,9 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 		strings.HasPrefix(prefix, model.RecordsDir):
 		return refuse("bad_prefix")
 	case set.State < 0 || set.State > messages.VersioningState_VERSIONING_SUSPENDED:
-		return refuse("bad_field", "field", "state")
+		return badField("state")
 	case set.KeepSeconds > model.MaxKeepSeconds:
-		return refuse("too_large", "field", "keep_seconds", "limit", strconv.Itoa(model.MaxKeepSeconds))
+		return tooLarge("keep_seconds", model.MaxKeepSeconds)
 	case set.State == messages.VersioningState_VERSIONING_OFF:
 		return c.removeRule(e, tenant, prefix)
 	case c.rules[tenant][prefix] == nil && len(c.rules[tenant]) >= MaxRulesPerTenant:

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -214,7 +213,7 @@ func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messag
 	case change.Action == messages.ChangeVersion_SET_META:
 		return c.setMeta(change, row)
 	}
-	return refuse("bad_field", "field", "action")
+	return badField("action")
 }
 
 // deleteVersion removes a version or a delete marker for good. If that leaves an old version as the newest of its path,
@@ -265,13 +264,13 @@ func (c *Catalog) rollBack(e entry, tenant string, steps []*messages.ChangeVersi
 // checkRollBack refuses steps that would lose a current file, name no version, or together exceed the quota.
 func (c *Catalog) checkRollBack(tenant string, steps []*messages.ChangeVersion_Step) *messages.CommandResult {
 	if len(steps) > model.MaxRollbackSteps {
-		return refuse("too_large", "field", "steps", "limit", strconv.Itoa(model.MaxRollbackSteps))
+		return tooLarge("steps", model.MaxRollbackSteps)
 	}
 	more, seen := int64(0), make(map[string]bool, len(steps))
 	for _, step := range steps {
 		path := step.GetPath()
 		if c.checkName(tenant, path) != nil || seen[path] {
-			return refuse("bad_field", "field", "steps")
+			return badField("steps")
 		}
 		seen[path] = true
 		switch row, current := c.Version(tenant, path, step.VersionId), c.Version(tenant, path, 0); {
@@ -296,7 +295,7 @@ func (c *Catalog) setMeta(change *messages.ChangeVersion, row *messages.FileRow)
 		delete(row.Meta, change.MetaName)
 	}
 	if !strings.HasPrefix(change.MetaName, model.MetaHidden) || !validMeta(row.Meta) {
-		return refuse("bad_field", "field", "meta")
+		return badField("meta")
 	}
 	c.setRow(rowKey(change.Tenant, change.Path, row), row)
 	return fileResult(row, row)

@@ -59,13 +59,13 @@ func (c *Catalog) addVolume(v *volume) {
 // never used again.
 func (c *Catalog) createVolume(e entry, create *messages.CreateVolume) *messages.CommandResult {
 	if !validTier(create.GetTier()) {
-		return refuse("bad_field", "field", "tier")
+		return badField("tier")
 	}
 	if !validNames(create.GetMembers(), MaxReplicas) {
-		return refuse("bad_field", "field", "members")
+		return badField("members")
 	}
 	if !validText(create.GetDecision(), MaxDecisionBytes) {
-		return refuse("bad_field", "field", "decision")
+		return badField("decision")
 	}
 	single := !c.grant().Replicates(model.Tier(create.Tier))
 	if single && len(create.Members) > 1 {
@@ -105,13 +105,13 @@ func (c *Catalog) sealVolume(e entry, seal *messages.SealVolume) *messages.Comma
 		return refused
 	}
 	if seal.SurvivorEnd > MaxVolumeBytes {
-		return refuse("bad_field", "field", "survivor_end")
+		return badField("survivor_end")
 	}
 	if len(seal.Digest) > MaxNameBytes {
-		return refuse("bad_field", "field", "digest")
+		return badField("digest")
 	}
 	if len(seal.Fenced) > MaxReplicas {
-		return refuse("bad_field", "field", "fenced")
+		return badField("fenced")
 	}
 	switch v.row.State {
 	case messages.VolumeState_OPEN:
@@ -153,7 +153,7 @@ func (c *Catalog) reopenVolume(e entry, reopen *messages.ReopenVolume) *messages
 	row, recovered := v.row, reopen.RecoveredEnd
 	switch {
 	case recovered > MaxVolumeBytes:
-		return refuse("bad_field", "field", "recovered_end")
+		return badField("recovered_end")
 	case row.State != messages.VolumeState_OPEN:
 		return refuseState(row)
 	case len(row.Members) != 1:

@@ -21,6 +21,17 @@ func (c *Catalog) setWorker(node string, row *messages.WorkerRow) {
 	c.setRow(workerKey(node), row)
 }
 
+// checkWorker refuses a worker that is unknown or has left.
+func (c *Catalog) checkWorker(node string) *messages.CommandResult {
+	switch w := c.workers[node]; {
+	case w == nil:
+		return refuse("no_worker", "node", node)
+	case w.State == messages.WorkerState_LEFT:
+		return refuse("worker_left", "node", node)
+	}
+	return nil
+}
+
 // indexWorker updates the cached data about a worker.
 func (c *Catalog) indexWorker(node string, row *messages.WorkerRow) {
 	old, known := c.workers[node]
@@ -49,10 +60,10 @@ func (c *Catalog) indexWorker(node string, row *messages.WorkerRow) {
 func (c *Catalog) registerWorker(e entry, register *messages.RegisterWorker) *messages.CommandResult {
 	node, row := register.GetNode(), register.GetWorker()
 	if !validName(node) {
-		return refuse("bad_field", "field", "node")
+		return badField("node")
 	}
 	if row == nil || !validLabels(row) {
-		return refuse("bad_field", "field", "worker")
+		return badField("worker")
 	}
 	old := c.workers[node]
 	switch {
@@ -138,16 +149,14 @@ func validLabels(row *messages.WorkerRow) bool {
 
 // changeWorkerState records one transition of a worker's health.
 func (c *Catalog) changeWorkerState(e entry, change *messages.ChangeWorkerState) *messages.CommandResult {
-	old := c.workers[change.GetNode()]
-	switch {
-	case old == nil:
-		return refuse("no_worker", "node", change.GetNode())
-	case old.State == messages.WorkerState_LEFT:
-		return refuse("worker_left", "node", change.Node)
+	if refused := c.checkWorker(change.GetNode()); refused != nil {
+		return refused
+	}
+	switch old := c.workers[change.Node]; {
 	case change.To < messages.WorkerState_HEALTHY || change.To > messages.WorkerState_DECOMMISSIONED:
-		return refuse("bad_field", "field", "to")
+		return badField("to")
 	case !validText(change.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	case old.State != change.From || change.From == change.To:
 		return refuse("worker_state", "node", change.Node, "state", old.State.String())
 	}
@@ -188,7 +197,7 @@ func (c *Catalog) removeWorker(e entry, remove *messages.RemoveWorker) *messages
 	case old.State == messages.WorkerState_LEFT:
 		return &messages.CommandResult{Version: e.index}
 	case !validText(remove.Cause, MaxDecisionBytes):
-		return refuse("bad_field", "field", "cause")
+		return badField("cause")
 	}
 	alone, live, ahead := 0, int64(0), 0
 	for _, id := range c.order {
@@ -217,8 +226,7 @@ func (c *Catalog) removeWorker(e entry, remove *messages.RemoveWorker) *messages
 func (c *Catalog) leave(e entry, node, cause string) {
 	c.transit(e, node, messages.WorkerState_LEFT, 0, cause)
 	for _, id := range c.order {
-		if slices.ContainsFunc(c.volumes[id].row.Members,
-			func(m *messages.VolumeMember) bool { return m.Node == node }) {
+		if c.volumes[id].row.MemberOn(node) != nil {
 			c.dropLeft(e, c.volumes[id])
 		}
 	}
@@ -288,21 +296,18 @@ func (c *Catalog) verifyMember(verify *messages.VerifyMember) *messages.CommandR
 		return refused
 	}
 	row := v.row
-	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool {
-		return m.Node == verify.Node && m.ReplicaGen == verify.ReplicaGen
-	})
+	m := row.MemberOn(verify.Node)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
-	case i < 0:
+	case m == nil || m.ReplicaGen != verify.ReplicaGen:
 		return refuse("no_member", "volume", decimal(row.Id), "node", verify.Node)
 	case len(verify.Digest) == 0 || len(verify.Digest) > MaxNameBytes:
-		return refuse("bad_field", "field", "digest")
+		return badField("digest")
 	case len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest):
 		return refuse("digest_mismatch", "volume", decimal(row.Id), "node", verify.Node)
 	}
 	row.Digest = slices.Clone(verify.Digest)
-	m := row.Members[i]
 	m.Verified, m.Damaged = true, false
 	c.changed(v)
 	return volumeResult(row)
@@ -311,7 +316,7 @@ func (c *Catalog) verifyMember(verify *messages.VerifyMember) *messages.CommandR
 // setStormBrake engages or releases the storm brake.
 func (c *Catalog) setStormBrake(e entry, set *messages.SetStormBrake) *messages.CommandResult {
 	if set.GetBrake() == nil || !validText(set.Brake.Reason, MaxDecisionBytes) {
-		return refuse("bad_field", "field", "brake")
+		return badField("brake")
 	}
 	row := c.nextCluster()
 	row.Brake = proto.CloneOf(set.Brake)
@@ -329,13 +334,13 @@ func (c *Catalog) setStormBrake(e entry, set *messages.SetStormBrake) *messages.
 func (c *Catalog) raiseGeneration(e entry, raise *messages.RaiseGeneration) *messages.CommandResult {
 	switch {
 	case !validName(raise.GetFork()):
-		return refuse("bad_field", "field", "fork")
+		return badField("fork")
 	case raise.Generation == c.cluster.Generation && raise.Fork == c.cluster.Fork:
 		return &messages.CommandResult{Version: e.index}
 	case raise.Generation <= c.cluster.Generation:
 		return refuse("stale_generation_of_cluster", "generation", decimal(c.cluster.Generation))
 	case len(raise.Superseded) > MaxSuperseded:
-		return refuse("bad_field", "field", "superseded")
+		return badField("superseded")
 	}
 	row := c.nextCluster()
 	row.Generation, row.Fork = raise.Generation, raise.Fork

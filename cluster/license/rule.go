@@ -2,6 +2,7 @@ package license
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -171,9 +172,7 @@ func (d *Denial) Err(op string) error {
 		return nil
 	}
 	err := model.Errorf(model.CodeLicenseDenied, op, "%s", Sentence(d.facts))
-	for k, v := range d.facts { // into a map: the order does not matter
-		err = err.With(k, v)
-	}
+	err.Details = maps.Clone(d.facts)
 	return err
 }
 

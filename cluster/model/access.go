@@ -1,6 +1,8 @@
 package model
 
 import (
+	"cmp"
+	"slices"
 	"time"
 )
 
@@ -21,14 +23,7 @@ const RoleLink Role = "link"
 var Roles = [...]Role{RoleReadOnly, RoleReadWrite, RoleAdmin}
 
 // rank orders roles. It returns 0 for a role that is not in Roles.
-func (r Role) rank() int {
-	for i, known := range Roles {
-		if r == known {
-			return i + 1
-		}
-	}
-	return 0
-}
+func (r Role) rank() int { return slices.Index(Roles[:], r) + 1 }
 
 // Valid reports whether r is one of Roles, or RoleLink.
 func (r Role) Valid() bool { return r.rank() > 0 || r == RoleLink }
@@ -62,10 +57,7 @@ func (p *Principal) Cluster() bool { return p.Tenant == "" }
 // that tenant. A cluster token reaches the default tenant, or any tenant if it is an admin. Other tenants are
 // not_found, so that callers cannot discover which exist.
 func (p *Principal) TenantFor(named string) (string, error) {
-	own := p.Tenant
-	if own == "" {
-		own = DefaultTenant
-	}
+	own := cmp.Or(p.Tenant, DefaultTenant)
 	switch {
 	case named == "" || named == own:
 		return own, nil

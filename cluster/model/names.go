@@ -18,9 +18,6 @@ type VolumeID uint64
 // String renders the id as it appears in file names and JSON.
 func (v VolumeID) String() string { return strconv.FormatUint(uint64(v), 10) }
 
-// Bytes is a size or an offset in bytes.
-type Bytes int64
-
 // Tier says how much the data is worth: 1 critical, 2 important, 3 rebuildable.
 type Tier uint8
 
@@ -53,7 +50,7 @@ func (t Tier) Name() string {
 
 // ParseTier reads a tier as people write it: its number or its name.
 func ParseTier(text string) (Tier, bool) {
-	for _, t := range [...]Tier{TierCritical, TierImportant, TierRebuildable} {
+	for _, t := range Tiers {
 		if text == t.Name() || len(text) == 1 && text[0] == '0'+byte(t) {
 			return t, true
 		}

@@ -209,12 +209,7 @@ type Request struct {
 // the same input gives the same choice.
 func Pick(req Request, workers []Worker, by Weights) (members []string, judged []Evaluation) {
 	byNode, judged := evaluate(req, workers, by)
-	d := newDomains()
-	for _, node := range req.Existing {
-		if w := byNode[node]; w != nil {
-			d.use(w)
-		}
-	}
+	d := domainsOf(req.Existing, byNode)
 	if members = choose(req, nil, judged, byNode, d); len(members) < req.Copies {
 		allowSlow(judged)
 		members = choose(req, members, judged, byNode, d)
@@ -227,12 +222,7 @@ func Pick(req Request, workers []Worker, by Weights) (members []string, judged [
 // stay where they are for small differences, so others may score higher.
 func Explain(req Request, members []string, workers []Worker, by Weights) []Evaluation {
 	byNode, judged := evaluate(req, workers, by)
-	d := newDomains()
-	for _, node := range members {
-		if w := byNode[node]; w != nil {
-			d.use(w)
-		}
-	}
+	d := domainsOf(members, byNode)
 	return mark(judged, members, byNode, d,
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
@@ -334,8 +324,19 @@ func newDomains() *domains {
 	return &domains{hosts: make(map[string]bool), racks: make(map[string]bool), dcs: make(map[string]bool)}
 }
 
+// domainsOf returns the failure domains that the known workers among nodes use.
+func domainsOf(nodes []string, byNode map[string]*Worker) *domains {
+	d := newDomains()
+	for _, node := range nodes {
+		if w := byNode[node]; w != nil {
+			d.use(w)
+		}
+	}
+	return d
+}
+
 func (d *domains) use(w *Worker) {
-	d.hosts[hostOf(w)], d.racks[w.DC+"\x00"+w.Rack], d.dcs[w.DC] = true, true, true
+	d.hosts[w.Machine()], d.racks[w.DC+"\x00"+w.Rack], d.dcs[w.DC] = true, true, true
 }
 
 // Spread returns over how many hosts, datacenters and racks workers are spread.
@@ -347,15 +348,15 @@ func Spread(workers []*Worker) (hosts, dcs, racks int) {
 	return len(d.hosts), len(d.dcs), len(d.racks)
 }
 
-// hostOf returns the host of a worker. A worker without a label is on a host of its own.
-func hostOf(w *Worker) string {
+// Machine identifies the host of a worker. A worker without a host label counts as a host of its own.
+func (w *Worker) Machine() string {
 	if w.Host == "" {
 		return "\x00" + w.Node
 	}
 	return w.Host
 }
 
-func (d *domains) sameHost(w *Worker) bool { return d.hosts[hostOf(w)] }
+func (d *domains) sameHost(w *Worker) bool { return d.hosts[w.Machine()] }
 
 // diversityGain is 2 for a new datacenter, 1 for a new rack, 0 for neither.
 func (d *domains) diversityGain(w *Worker) int {

@@ -62,7 +62,7 @@ func NewLedger() *Ledger {
 // Inherit reserves the bytes that an upload staged under an earlier master. The next Reserve for the upload replaces
 // this reservation.
 func (l *Ledger) Inherit(upload uint64, tenant string, bytes int64) {
-	l.forget(upload)
+	l.UploadEnded(upload)
 	l.uploads[upload] = staged{tenant, bytes}
 	l.add(tenant, bytes)
 }
@@ -71,7 +71,7 @@ func (l *Ledger) Inherit(upload uint64, tenant string, bytes int64) {
 // quota_exceeded with all figures, or overloaded; a write that was refused has no hold.
 func (l *Ledger) Reserve(a Account, req Request, now time.Time) (held bool, refusal error) {
 	if req.Upload != 0 {
-		l.forget(req.Upload)
+		l.UploadEnded(req.Upload)
 	}
 	l.Release(req.Key)
 	if !a.Limited || req.MoreBytes <= 0 {
@@ -111,9 +111,7 @@ func (l *Ledger) Release(key Key) {
 }
 
 // UploadEnded notes that an upload of the log was committed or given up.
-func (l *Ledger) UploadEnded(upload uint64) { l.forget(upload) }
-
-func (l *Ledger) forget(upload uint64) {
+func (l *Ledger) UploadEnded(upload uint64) {
 	if s, ok := l.uploads[upload]; ok {
 		delete(l.uploads, upload)
 		l.add(s.tenant, -s.bytes)

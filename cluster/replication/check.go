@@ -2,6 +2,7 @@ package replication
 
 import (
 	"fmt"
+	"slices"
 
 	"tiercel/messages"
 )
@@ -20,12 +21,9 @@ func (p *planner) hasVerifiedCopy(v *volume, m *messages.VolumeMember) bool {
 	if m.Job != 0 && !m.Verified && !m.Damaged {
 		return true
 	}
-	for _, node := range v.sources(m.Node) {
-		if p.in.JustVerified[Copy{v.row.Id, node}] {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.sources(m.Node), func(node string) bool {
+		return p.in.JustVerified[Copy{v.row.Id, node}]
+	})
 }
 
 // check plans to read one of the remaining copies, in turn over the volumes. Checks come after all other steps, because

@@ -1,18 +1,16 @@
 package replication
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // spread is over how many hosts, datacenters and racks a set of nodes is spread.
 type spread struct{ hosts, dcs, racks int }
 
 // compare orders by hosts, then datacenters, then racks.
 func (s spread) compare(other spread) int {
-	for _, d := range [...]int{s.hosts - other.hosts, s.dcs - other.dcs, s.racks - other.racks} {
-		if d != 0 {
-			return d
-		}
-	}
-	return 0
+	return cmp.Or(s.hosts-other.hosts, s.dcs-other.dcs, s.racks-other.racks)
 }
 
 // spread compares pairs instead of filling sets, because it is called for every volume in every plan, and a volume has
@@ -51,14 +49,6 @@ func sameHost(a, b *Worker) bool {
 		return a.Node == b.Node
 	}
 	return a.Host == b.Host
-}
-
-// hostOf returns the host of a worker. A worker without a label is on a host of its own.
-func hostOf(w *Worker) string {
-	if w.Host == "" {
-		return "\x00" + w.Node
-	}
-	return w.Host
 }
 
 func without(nodes []string, node string) []string {

@@ -79,17 +79,17 @@ func movesElsewhere(in *Input, row *messages.VolumeRow, leaves string) bool {
 		holds = holds || m.Node == leaves
 		if i := slices.IndexFunc(in.Workers, func(w Worker) bool { return w.Node == m.Node }); i >= 0 &&
 			canHold(&in.Workers[i]) {
-			hosts[hostOf(&in.Workers[i])] = true
+			hosts[in.Workers[i].Machine()] = true
 		}
 	}
 	return holds && len(hosts) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
-		slices.ContainsFunc(in.Workers, func(w Worker) bool { return canHold(&w) && !hosts[hostOf(&w)] })
+		slices.ContainsFunc(in.Workers, func(w Worker) bool { return canHold(&w) && !hosts[w.Machine()] })
 }
 
 // withTrialJob returns the jobs with a running one of this key.
 func withTrialJob(jobs []*messages.JobRow, key JobKey) []*messages.JobRow {
 	out := slices.DeleteFunc(slices.Clone(jobs), func(j *messages.JobRow) bool {
-		return isActive(j) && j.Kind == messages.JobKind_REBALANCE || keyOf(j) == key && isActive(j)
+		return j.Active() && j.Kind == messages.JobKind_REBALANCE || KeyOf(j) == key && j.Active()
 	})
 	id := uint64(1)
 	for _, j := range jobs {

@@ -25,7 +25,8 @@ type work struct {
 	counted map[uint64]uint64 // volume -> bytes
 }
 
-func keyOf(j *messages.JobRow) JobKey { return JobKey{Kind: j.Kind, Subject: j.Subject, Tier: j.Tier} }
+// KeyOf returns the key of a logged job.
+func KeyOf(j *messages.JobRow) JobKey { return JobKey{Kind: j.Kind, Subject: j.Subject, Tier: j.Tier} }
 
 // isPlanned reports whether this package plans jobs of a kind.
 func isPlanned(k messages.JobKind) bool {
@@ -37,10 +38,6 @@ func isPlanned(k messages.JobKind) bool {
 	return false
 }
 
-func isActive(j *messages.JobRow) bool {
-	return j.State == messages.JobState_RUNNING || j.State == messages.JobState_PAUSED
-}
-
 func newJobs(rows []*messages.JobRow) jobs {
 	js := jobs{
 		byID: make(map[uint64]*messages.JobRow, len(rows)), active: make(map[JobKey]*messages.JobRow),
@@ -48,10 +45,10 @@ func newJobs(rows []*messages.JobRow) jobs {
 	}
 	for _, j := range rows {
 		js.byID[j.Id] = j
-		key := keyOf(j)
+		key := KeyOf(j)
 		switch {
 		case !isPlanned(j.Kind):
-		case isActive(j):
+		case j.Active():
 			if old := js.active[key]; old == nil || j.Id < old.Id {
 				js.active[key] = j
 			}
@@ -136,15 +133,15 @@ func (p *planner) brakeHolds(key JobKey) bool {
 
 // jobOf returns the key of the active job that added a member, or the zero key.
 func (p *planner) jobOf(m *messages.VolumeMember) JobKey {
-	if j := p.jobs.byID[m.Job]; j != nil && isPlanned(j.Kind) && isActive(j) {
-		return keyOf(j)
+	if j := p.jobs.byID[m.Job]; j != nil && isPlanned(j.Kind) && j.Active() {
+		return KeyOf(j)
 	}
 	return JobKey{}
 }
 
 func (p *planner) isRebalance(id uint64) bool {
 	j := p.jobs.byID[id]
-	return j != nil && j.Kind == messages.JobKind_REBALANCE && isActive(j)
+	return j != nil && j.Kind == messages.JobKind_REBALANCE && j.Active()
 }
 
 func (p *planner) wasCancelled(m *messages.VolumeMember) bool {
@@ -167,7 +164,7 @@ func (p *planner) views() (views []JobView, done []uint64) {
 	}
 	slices.SortFunc(views, func(a, b JobView) int { return compareKeys(a.Key, b.Key) })
 	for _, j := range p.in.Jobs {
-		if isPlanned(j.Kind) && isActive(j) && p.jobs.found[keyOf(j)] == nil {
+		if isPlanned(j.Kind) && j.Active() && p.jobs.found[KeyOf(j)] == nil {
 			done = append(done, j.Id)
 		}
 	}

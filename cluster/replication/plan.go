@@ -63,7 +63,7 @@ func newPlanner(in Input) *planner {
 		p.workers[w.Node], p.free[w.Node] = w, float64(w.Free)
 		p.nodes = append(p.nodes, w.Node)
 		if canHold(w) {
-			hosts[hostOf(w)] = true
+			hosts[w.Machine()] = true
 		}
 	}
 	slices.Sort(p.nodes)
@@ -117,7 +117,7 @@ func (p *planner) underWay(v *volume) {
 			}
 		}
 		p.moves = append(p.moves, Move{
-			Volume: v.row.Id, Tier: v.tier, Bytes: v.row.SealedEnd, From: from, To: m.Node, Job: keyOf(j),
+			Volume: v.row.Id, Tier: v.tier, Bytes: v.row.SealedEnd, From: from, To: m.Node, Job: KeyOf(j),
 			Copying: p.in.Settling[Copy{v.row.Id, m.Node}], Why: j.Cause,
 		})
 	}

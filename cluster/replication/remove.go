@@ -36,7 +36,7 @@ func (p *planner) remove(v *volume) {
 
 // removeCancelled gives up a copy that a cancelled job has not finished.
 func (p *planner) removeCancelled(v *volume) bool {
-	for _, m := range append(v.pending[:len(v.pending):len(v.pending)], v.leaving...) {
+	for _, m := range slices.Concat(v.pending, v.leaving) {
 		if !m.Verified && p.wasCancelled(m) && p.canGiveUp(v, m) {
 			return p.giveUp(v, m, JobKey{}, "its job was cancelled")
 		}
@@ -46,7 +46,7 @@ func (p *planner) removeCancelled(v *volume) bool {
 
 // removeLeaving gives up a copy on a worker that is gone or being drained.
 func (p *planner) removeLeaving(v *volume) bool {
-	for _, m := range append(v.gone[:len(v.gone):len(v.gone)], v.leaving...) {
+	for _, m := range slices.Concat(v.gone, v.leaving) {
 		r := drainReason(m.Node)
 		if slices.Contains(v.gone, m) {
 			r = p.goneReason(m.Node)
@@ -88,7 +88,7 @@ func (p *planner) removeSurplus(v *volume) {
 	r, nodes, brought, newest := adaptReason(v, "more"), nodesOf(v.good), "", uint64(0)
 	for _, m := range v.good {
 		if j := p.jobs.byID[m.Job]; p.isRebalance(m.Job) && m.ReplicaGen > newest { // it may have been moved before
-			r, brought, newest = reason{keyOf(j), cmp.Or(j.Cause, "it was moved")}, m.Node, m.ReplicaGen
+			r, brought, newest = reason{KeyOf(j), cmp.Or(j.Cause, "it was moved")}, m.Node, m.ReplicaGen
 		}
 	}
 	node := p.surplus(v, nodes, brought)

@@ -75,9 +75,7 @@ func (r *Roster) All() []*messages.Peer { return r.peers }
 // After returns at most limit peers that changed after an index. They include every change up to upTo.
 func (r *Roster) After(index uint64, limit int) (peers []*messages.Peer, upTo uint64) {
 	rest := r.peers[r.search(index):]
-	if len(rest) > limit {
-		rest = rest[:limit]
-	}
+	rest = rest[:min(len(rest), limit)]
 	if len(rest) == 0 {
 		return nil, index
 	}

@@ -1,6 +1,7 @@
 package shortage
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -49,11 +50,7 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 			continue
 		}
 		stay++
-		host := row.Host
-		if host == "" {
-			host = "\x00" + nodes[i] // without a label, it is on a host of its own
-		}
-		on[host] = true
+		on[cmp.Or(row.Host, "\x00"+nodes[i])] = true // a worker without a label is a host of its own
 	}
 	return len(on), stay
 }

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -135,12 +136,17 @@ func WantedOf(row *messages.VolumeRow, rows []*messages.TierRow, replicationFact
 
 // Preference is the type of disk that a tier's row prefers; empty: the tier's own.
 func Preference(rows []*messages.TierRow, tier model.Tier) string {
+	return Row(rows, tier).GetDiskPreference()
+}
+
+// Row returns the settings of a tier, or nil.
+func Row(rows []*messages.TierRow, tier model.Tier) *messages.TierRow {
 	for _, row := range rows {
 		if row.GetTier() == uint32(tier) {
-			return row.DiskPreference
+			return row
 		}
 	}
-	return ""
+	return nil
 }
 
 // MinCopies returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
@@ -169,9 +175,6 @@ func appendRules(rules []rule, patterns []string, tier model.Tier) []rule {
 // longestFirst orders rules so that the first match is the right one.
 func longestFirst(rules []rule) {
 	slices.SortStableFunc(rules, func(a, b rule) int {
-		if len(a.pattern) != len(b.pattern) {
-			return len(b.pattern) - len(a.pattern)
-		}
-		return int(a.tier) - int(b.tier)
+		return cmp.Or(cmp.Compare(len(b.pattern), len(a.pattern)), cmp.Compare(a.tier, b.tier))
 	})
 }

@@ -72,8 +72,7 @@ func openDir(fsys vfs.FS, random io.Reader, joins bool, judge func(NodeFile) err
 		return nil, inUse(fsys, op)
 	}
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable,
-			op, "LOCK cannot be taken; make the data directory writable for this user", err)
+		return nil, files.Unavailable(err, op, "LOCK cannot be taken; make the data directory writable for this user")
 	}
 	d := &Dir{FS: fsys, lock: lock}
 	if err := d.prepare(random, joins, judge); err != nil {
@@ -107,26 +106,26 @@ func (d *Dir) prepare(random io.Reader, joins bool, judge func(NodeFile) error) 
 		return err
 	}
 	if err := d.FS.MkdirAll(files.TmpDir); err != nil {
-		return files.Error(model.CodeUnavailable, op, "tmp/ cannot be made", err)
+		return files.Unavailable(err, op, "tmp/ cannot be made")
 	}
 	if err := d.emptyTmp(); err != nil {
-		return files.Error(model.CodeUnavailable, op, "tmp/ cannot be emptied", err)
+		return files.Unavailable(err, op, "tmp/ cannot be emptied")
 	}
 	if fresh {
 		if err := files.Replace(d.FS, versionFile, []byte(formatVersion)); err != nil {
-			return files.Error(model.CodeUnavailable, op, "VERSION cannot be written", err)
+			return files.Unavailable(err, op, "VERSION cannot be written")
 		}
 	}
 	if err := files.SyncAside(d.FS); err != nil {
-		return files.Error(model.CodeUnavailable, op, files.QuarantineDir+"/ cannot be synced", err)
+		return files.Unavailable(err, op, "%s/ cannot be synced", files.QuarantineDir)
 	}
 	for _, dir := range layout() {
 		if err := d.FS.MkdirAll(dir); err != nil {
-			return files.Error(model.CodeUnavailable, op, dir+"/ cannot be made", err)
+			return files.Unavailable(err, op, "%s/ cannot be made", dir)
 		}
 		// Files of a killed process may not be durable yet.
 		if err := d.FS.SyncDir(dir); err != nil {
-			return files.Error(model.CodeUnavailable, op, dir+"/ cannot be synced", err)
+			return files.Unavailable(err, op, "%s/ cannot be synced", dir)
 		}
 	}
 	return d.countStart(random, joins)
@@ -157,12 +156,11 @@ func checkVersion(fsys vfs.FS) (fresh bool, err error) {
 		return false, model.Errorf(model.CodeInvalidArgument, op,
 			"VERSION is not a format version; choose another directory with --data-dir")
 	case !errors.Is(err, fs.ErrNotExist):
-		return false, files.Error(model.CodeUnavailable,
-			op, "VERSION cannot be read; check the permissions of the data directory", err)
+		return false, files.Unavailable(err, op, "VERSION cannot be read; check the permissions of the data directory")
 	}
 	names, err := fsys.List(".")
 	if err != nil {
-		return false, files.Error(model.CodeUnavailable, op, "the data directory cannot be listed", err)
+		return false, files.Unavailable(err, op, "the data directory cannot be listed")
 	}
 	for _, name := range names {
 		switch name {
@@ -187,7 +185,7 @@ func checkEmpty(fsys vfs.FS, names []string) error {
 		case files.TmpDir + "/":
 			left, err := fsys.List(files.TmpDir)
 			if err != nil {
-				return files.Error(model.CodeUnavailable, op, "tmp/ cannot be listed", err)
+				return files.Unavailable(err, op, "tmp/ cannot be listed")
 			}
 			for _, name := range left {
 				if name != versionFile { // files.Replace writes it here first
@@ -223,7 +221,7 @@ func IsNew(fsys vfs.FS) (bool, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return true, nil
 	case err != nil:
-		return false, files.Error(model.CodeUnavailable, "open data directory", "node.yaml cannot be read", err)
+		return false, files.Unavailable(err, "open data directory", "node.yaml cannot be read")
 	}
 	return false, nil
 }
@@ -286,20 +284,20 @@ func (d *Dir) Quarantine(name, reason string) error {
 	}
 	target, err := d.freeQuarantineName(path.Base(name))
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, "quarantine/ cannot be searched", err)
+		return files.Unavailable(err, op, "quarantine/ cannot be searched")
 	}
 	// Write the reason first, so that no file is there without one.
 	text := fmt.Sprintf("%s was set aside: %s\n", name, reason)
 	if err := files.Replace(d.FS, target+".reason.txt", []byte(text)); err != nil {
-		return files.Error(model.CodeUnavailable, op, "the reason for "+name+" cannot be written", err)
+		return files.Unavailable(err, op, "the reason for %s cannot be written", name)
 	}
 	if err := d.FS.Rename(name, target); err != nil {
-		return files.Error(model.CodeUnavailable, op, name+" cannot be moved to "+target, err)
+		return files.Unavailable(err, op, "%s cannot be moved to %s", name, target)
 	}
 	// Make the new name durable before the removal of the old one.
 	for _, dir := range []string{files.QuarantineDir, path.Dir(name)} {
 		if err := d.FS.SyncDir(dir); err != nil {
-			return files.Error(model.CodeUnavailable, op, dir+"/ cannot be synced", err)
+			return files.Unavailable(err, op, "%s/ cannot be synced", dir)
 		}
 	}
 	return nil

@@ -50,7 +50,7 @@ func lostBeginning(fsys vfs.FS) (what string, err error) {
 	for _, dir := range dirs {
 		names, err := files.ListIfExists(fsys, dir)
 		if err != nil {
-			return "", files.Error(model.CodeUnavailable, "open data directory", dir+"/ cannot be listed", err)
+			return "", files.Unavailable(err, "open data directory", "%s/ cannot be listed", dir)
 		}
 		if len(names) > 0 {
 			return "snapshots/ is empty but " + dir + "/ is not", nil

@@ -31,67 +31,46 @@ const MaxPeerHints = 256
 
 // NodeFile is node.yaml: the durable identity of a node.
 type NodeFile struct {
-	NodeID    model.NodeID
-	ClusterID model.ClusterID // "" until a joining node is admitted
-	RaftID    uint64          // random, 1 to 2^63-1; a node whose log was lost gets a new one
+	NodeID    model.NodeID    `yaml:"node_id"`
+	ClusterID model.ClusterID `yaml:"cluster_id"` // "" until a joining node is admitted
+	RaftID    uint64          `yaml:"raft_id"`    // random, 1 to 2^63-1; a node whose log was lost gets a new one
 	// Generation is the newest generation of the cluster that this node knows. It begins with 1.
-	Generation   uint64
-	Incarnation  uint64      // number of starts, including this one
-	HighestEpoch model.Epoch // the worker refuses orders of older epochs
+	Generation   uint64      `yaml:"generation"`
+	Incarnation  uint64      `yaml:"incarnation"`   // number of starts, including this one
+	HighestEpoch model.Epoch `yaml:"highest_epoch"` // the worker refuses orders of older epochs
 	// Joined is true if the node was created to join a cluster. Only 'tiercel init' can make it a founder.
-	Joined bool
+	Joined bool `yaml:"joined,omitempty"`
 	// Peers has addresses (host:port) at which other nodes were heard last. The next start tries them; they may be out
 	// of date.
-	Peers []string
+	Peers []string `yaml:"peers,omitempty"`
 	// Fork and TakenOverAt are set by a take-over. For log entries up to that index this node counts as the only voter.
-	Fork        string
-	TakenOverAt uint64
+	Fork        string `yaml:"fork,omitempty"`
+	TakenOverAt uint64 `yaml:"taken_over_at,omitempty"`
 	// Superseded has the Raft ids of the members that the take-over left behind.
-	Superseded []uint64
+	Superseded []uint64 `yaml:"superseded,omitempty"`
 	// HeldLog is true if this node was a member of the log. If its log is lost, it must not vote under its Raft id
 	// again.
-	HeldLog bool
+	HeldLog bool `yaml:"held_log,omitempty"`
 	// SupersededBy is the higher generation that this node has met, or 0. The node must not start again with its log.
-	SupersededBy uint64
+	SupersededBy uint64 `yaml:"superseded_by,omitempty"`
 	// StaleAt is set when this directory was refused as a copy or an old backup, because its node had been started more
 	// often elsewhere: it is that number of starts. Later starts of this directory do not make it newer.
-	StaleAt uint64
+	StaleAt uint64 `yaml:"stale_at,omitempty"`
 	// RestoredDisk says how other nodes noticed that this disk was restored from an older state, or is "". The log may
 	// lack entries that this node had confirmed, so it is given up as soon as the other voters are enough.
-	RestoredDisk string
+	RestoredDisk string `yaml:"restored_disk,omitempty"`
 	// GaveUpLog says why this node must not take part in the log under its Raft id any more, or is "". The next start
 	// sets the log aside and draws a new id.
-	GaveUpLog string
+	GaveUpLog string `yaml:"gave_up_log,omitempty"`
 	// ReplacedFrom is the first entry that was committed in the log that was given up and is not in the cluster's log,
 	// or 0.
-	ReplacedFrom uint64
+	ReplacedFrom uint64 `yaml:"replaced_from,omitempty"`
 }
 
-// nodeYAML is the YAML form of NodeFile.
+// nodeYAML is the content of node.yaml.
 type nodeYAML struct {
-	NodeID       string    `yaml:"node_id"`
-	ClusterID    string    `yaml:"cluster_id"`
-	RaftID       uint64    `yaml:"raft_id"`
-	Generation   uint64    `yaml:"generation"`
-	Incarnation  uint64    `yaml:"incarnation"`
-	HighestEpoch epochYAML `yaml:"highest_epoch"`
-	Joined       bool      `yaml:"joined,omitempty"`
-	Peers        []string  `yaml:"peers,omitempty"`
-	Fork         string    `yaml:"fork,omitempty"`
-	TakenOverAt  uint64    `yaml:"taken_over_at,omitempty"`
-	Superseded   []uint64  `yaml:"superseded,omitempty"`
-	HeldLog      bool      `yaml:"held_log,omitempty"`
-	SupersededBy uint64    `yaml:"superseded_by,omitempty"`
-	StaleAt      uint64    `yaml:"stale_at,omitempty"`
-	RestoredDisk string    `yaml:"restored_disk,omitempty"`
-	GaveUpLog    string    `yaml:"gave_up_log,omitempty"`
-	ReplacedFrom uint64    `yaml:"replaced_from,omitempty"`
-	Checksum     string    `yaml:"checksum"`
-}
-
-type epochYAML struct {
-	Generation uint64 `yaml:"generation"`
-	Term       uint64 `yaml:"term"`
+	NodeFile `yaml:",inline"`
+	Checksum string `yaml:"checksum"`
 }
 
 // checksum covers the values in a fixed order, so it does not depend on the form of the YAML.
@@ -120,13 +99,7 @@ func (n NodeFile) checksum() string {
 }
 
 func (n NodeFile) encode() ([]byte, error) {
-	body, err := yaml.Marshal(nodeYAML{
-		NodeID: string(n.NodeID), ClusterID: string(n.ClusterID), RaftID: n.RaftID, Generation: n.Generation,
-		Incarnation: n.Incarnation, HighestEpoch: epochYAML(n.HighestEpoch), Joined: n.Joined, Peers: n.Peers,
-		Fork: n.Fork, TakenOverAt: n.TakenOverAt, Superseded: n.Superseded, HeldLog: n.HeldLog,
-		SupersededBy: n.SupersededBy, StaleAt: n.StaleAt,
-		RestoredDisk: n.RestoredDisk, GaveUpLog: n.GaveUpLog, ReplacedFrom: n.ReplacedFrom, Checksum: n.checksum(),
-	})
+	body, err := yaml.Marshal(nodeYAML{NodeFile: n, Checksum: n.checksum()})
 	return append([]byte(nodeFileTitle), body...), err
 }
 
@@ -141,17 +114,11 @@ func decodeNodeFile(data []byte) (NodeFile, error) {
 	if err := dec.Decode(new(yaml.Node)); err != io.EOF {
 		return NodeFile{}, errors.New("it has more than one document")
 	}
-	n := NodeFile{
-		NodeID: model.NodeID(y.NodeID), ClusterID: model.ClusterID(y.ClusterID), RaftID: y.RaftID,
-		Generation: y.Generation, Incarnation: y.Incarnation, HighestEpoch: model.Epoch(y.HighestEpoch),
-		Joined: y.Joined, Peers: y.Peers, Fork: y.Fork, TakenOverAt: y.TakenOverAt,
-		Superseded: y.Superseded, HeldLog: y.HeldLog, SupersededBy: y.SupersededBy, StaleAt: y.StaleAt,
-		RestoredDisk: y.RestoredDisk, GaveUpLog: y.GaveUpLog, ReplacedFrom: y.ReplacedFrom,
-	}
+	n := y.NodeFile
 	switch {
-	case !isID(y.NodeID, "n-"):
+	case !isID(string(y.NodeID), "n-"):
 		return NodeFile{}, errors.New("node_id is not n- and 16 hexadecimal digits")
-	case y.ClusterID != "" && !isID(y.ClusterID, "c-"):
+	case y.ClusterID != "" && !isID(string(y.ClusterID), "c-"):
 		return NodeFile{}, errors.New("cluster_id is not c- and 16 hexadecimal digits")
 	case len(y.Peers) > MaxPeerHints:
 		return NodeFile{}, fmt.Errorf("peers has more than %d entries", MaxPeerHints)
@@ -176,7 +143,7 @@ func NewRaftID(random io.Reader) (uint64, error) {
 	var raw [8]byte
 	for {
 		if _, err := io.ReadFull(random, raw[:]); err != nil {
-			return 0, files.Error(model.CodeUnavailable, "draw a Raft id", "there are no random numbers", err)
+			return 0, files.Unavailable(err, "draw a Raft id", "there are no random numbers")
 		}
 		if id := binary.LittleEndian.Uint64(raw[:]) & maxRaftID; id != 0 {
 			return id, nil
@@ -213,7 +180,7 @@ func (d *Dir) readNode(random io.Reader, joins bool) error {
 	case errors.Is(err, fs.ErrNotExist):
 		held, err := d.hasData()
 		if err != nil {
-			return files.Error(model.CodeUnavailable, op, "the data directory cannot be listed", err)
+			return files.Unavailable(err, op, "the data directory cannot be listed")
 		}
 		if held != "" {
 			return model.Errorf(model.CodeCorrupt, op,
@@ -221,13 +188,13 @@ func (d *Dir) readNode(random io.Reader, joins bool) error {
 					"another node)", held)
 		}
 		if d.node, err = newNodeFile(random, joins); err != nil {
-			return files.Error(model.CodeUnavailable, op, "no random numbers for the node's identity", err)
+			return files.Unavailable(err, op, "no random numbers for the node's identity")
 		}
 	case errors.Is(err, vfs.ErrTooLong):
 		return model.Errorf(model.CodeCorrupt, op,
 			"node.yaml is damaged: it has more than %d bytes; restore it from a backup", maxNodeFile)
 	case err != nil:
-		return files.Error(model.CodeUnavailable, op, "node.yaml cannot be read", err)
+		return files.Unavailable(err, op, "node.yaml cannot be read")
 	default:
 		if d.node, err = decodeNodeFile(data); err != nil {
 			return model.Errorf(model.CodeCorrupt, op, "node.yaml is damaged; restore it from a backup: %w", err)
@@ -280,7 +247,7 @@ func (d *Dir) saveNode(n NodeFile) error {
 		return model.Errorf(model.CodeInternal, op, "node.yaml cannot be encoded: %w", err)
 	}
 	if err := files.Replace(d.FS, nodeFile, data); err != nil {
-		return files.Error(model.CodeUnavailable, op, "node.yaml cannot be written", err)
+		return files.Unavailable(err, op, "node.yaml cannot be written")
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (d *Dir) setAside(random io.Reader) error {
 	}
 	next, err := newNodeFile(random, true)
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, "no random numbers for the node's identity", err)
+		return files.Unavailable(err, op, "no random numbers for the node's identity")
 	}
 	next.Peers = old.Peers
 	d.node = next
@@ -49,19 +49,19 @@ func (d *Dir) moveAside(op, target, reason string, node NodeFile, dirs ...string
 		return model.Errorf(model.CodeInternal, op, "node.yaml cannot be encoded: %w", err)
 	}
 	if err := d.FS.MkdirAll(target); err != nil {
-		return files.Error(model.CodeUnavailable, op, target+"/ cannot be made", err)
+		return files.Unavailable(err, op, "%s/ cannot be made", target)
 	}
 	for _, f := range []struct {
 		name string
 		data []byte
 	}{{"reason.txt", []byte(reason)}, {nodeFile, body}} {
 		if err := files.Replace(d.FS, path.Join(target, f.name), f.data); err != nil {
-			return files.Error(model.CodeUnavailable, op, path.Join(target, f.name)+" cannot be written", err)
+			return files.Unavailable(err, op, "%s cannot be written", path.Join(target, f.name))
 		}
 	}
 	for _, dir := range dirs {
 		if err := d.moveTree(dir, path.Join(target, dir)); err != nil {
-			return files.Error(model.CodeUnavailable, op, dir+"/ cannot be moved to "+target, err)
+			return files.Unavailable(err, op, "%s/ cannot be moved to %s", dir, target)
 		}
 	}
 	return nil
@@ -86,7 +86,7 @@ func countAside(fsys vfs.FS, target string, old NodeFile) (*Aside, error) {
 		dir := path.Join(target, files.TierDir(tier))
 		names, err := files.ListIfExists(fsys, dir)
 		if err != nil {
-			return nil, files.Error(model.CodeUnavailable, "set superseded data aside", dir+"/ cannot be listed", err)
+			return nil, files.Unavailable(err, "set superseded data aside", "%s/ cannot be listed", dir)
 		}
 		for _, name := range names {
 			if info, err := fsys.Stat(path.Join(dir, name)); err == nil && strings.HasSuffix(name, ".vol") {

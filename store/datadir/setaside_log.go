@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path"
 
-	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
 )
 
@@ -21,7 +20,7 @@ func (d *Dir) SetLogAside(name, reason string) (target string, err error) {
 	for _, dir := range []string{files.LogDir, files.SnapshotsDir} {
 		names, err := d.FS.List(dir)
 		if err != nil {
-			return "", files.Error(model.CodeUnavailable, op, dir+"/ cannot be listed", err)
+			return "", files.Unavailable(err, op, "%s/ cannot be listed", dir)
 		}
 		held = held || len(names) > 0
 	}
@@ -29,7 +28,7 @@ func (d *Dir) SetLogAside(name, reason string) (target string, err error) {
 		return "", nil
 	}
 	if target, err = d.freeAside(name); err != nil {
-		return "", files.Error(model.CodeUnavailable, op, files.QuarantineDir+"/ cannot be searched", err)
+		return "", files.Unavailable(err, op, "%s/ cannot be searched", files.QuarantineDir)
 	}
 	if err := d.moveAside(op, target, reason+"\n", d.Identity(), files.LogDir, files.SnapshotsDir); err != nil {
 		return "", err

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"path"
@@ -25,12 +24,12 @@ func ReadPiece(fsys vfs.FS, index, offset uint64, most int) (data []byte, total 
 		return nil, 0, model.Errorf(model.CodeNotFound, op, "there is no %s", name)
 	}
 	if err != nil {
-		return nil, 0, files.Error(model.CodeUnavailable, op, name+" cannot be opened", err)
+		return nil, 0, files.Unavailable(err, op, "%s cannot be opened", name)
 	}
 	defer func() { _ = f.Close() }() // nothing was written
 	size, err := f.Size()
 	if err != nil {
-		return nil, 0, files.Error(model.CodeUnavailable, op, name+" cannot be measured", err)
+		return nil, 0, files.Unavailable(err, op, "%s cannot be measured", name)
 	}
 	if offset > uint64(size) {
 		return nil, 0, model.Errorf(model.CodeInvalidArgument, op,
@@ -38,8 +37,7 @@ func ReadPiece(fsys vfs.FS, index, offset uint64, most int) (data []byte, total 
 	}
 	data = make([]byte, min(uint64(most), uint64(size)-offset))
 	if _, err := f.ReadAt(data, int64(offset)); err != nil && !errors.Is(err, io.EOF) {
-		return nil, 0, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("%s cannot be read at byte %d", name, offset), err)
+		return nil, 0, files.Unavailable(err, op, "%s cannot be read at byte %d", name, offset)
 	}
 	return data, uint64(size), nil
 }
@@ -61,11 +59,11 @@ func WritePiece(fsys vfs.FS, index, offset uint64, data []byte) error {
 		f, err = fsys.Open(name)
 	}
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, name+" cannot be opened", err)
+		return files.Unavailable(err, op, "%s cannot be opened", name)
 	}
 	_, err = f.WriteAt(data, int64(offset))
 	if err = errors.Join(err, f.Close()); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("%s cannot be written at byte %d", name, offset), err)
+		return files.Unavailable(err, op, "%s cannot be written at byte %d", name, offset)
 	}
 	return nil
 }
@@ -80,16 +78,16 @@ func Adopt(fsys vfs.FS, index uint64) error {
 	}
 	f, err := fsys.Open(name)
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, name+" cannot be opened", err)
+		return files.Unavailable(err, op, "%s cannot be opened", name)
 	}
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return files.Error(model.CodeUnavailable, op, name+" cannot be made durable", err)
+		return files.Unavailable(err, op, "%s cannot be made durable", name)
 	}
 	if err := fsys.Rename(name, fileName(index)); err != nil {
-		return files.Error(model.CodeUnavailable, op, name+" cannot be moved to "+files.SnapshotsDir+"/", err)
+		return files.Unavailable(err, op, "%s cannot be moved to %s/", name, files.SnapshotsDir)
 	}
 	if err := fsys.SyncDir(files.SnapshotsDir); err != nil {
-		return files.Error(model.CodeUnavailable, op, files.SnapshotsDir+"/ cannot be synced", err)
+		return files.Unavailable(err, op, "%s/ cannot be synced", files.SnapshotsDir)
 	}
 	return nil
 }

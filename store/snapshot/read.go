@@ -53,11 +53,11 @@ func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) 
 		return Meta{}, model.Errorf(model.CodeNotFound, op, "there is no %s", name)
 	}
 	if err != nil {
-		return Meta{}, files.Error(model.CodeUnavailable, op, name+" cannot be opened", err)
+		return Meta{}, files.Unavailable(err, op, "%s cannot be opened", name)
 	}
 	size, err := f.Size()
 	if err != nil {
-		return Meta{}, errors.Join(files.Error(model.CodeUnavailable, op, name+" cannot be measured", err), f.Close())
+		return Meta{}, errors.Join(files.Unavailable(err, op, "%s cannot be measured", name), f.Close())
 	}
 	r := reader{window: files.NewWindow(f, size), hash: xxhash.New(), fn: fn}
 	meta, err := r.read()
@@ -67,8 +67,7 @@ func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) 
 	case errors.As(err, &callback):
 		return Meta{}, callback.error
 	case files.IsReadFailure(err):
-		return Meta{}, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("%s cannot be read at byte %d", name, r.offset), err)
+		return Meta{}, files.Unavailable(err, op, "%s cannot be read at byte %d", name, r.offset)
 	case err == nil && index != anyIndex && meta.Index != index:
 		err = fmt.Errorf("it holds the state at %d", meta.Index)
 	}
@@ -77,7 +76,7 @@ func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) 
 			"%s is damaged at byte %d; set it aside and use an older one: %w", name, r.offset, err)
 	}
 	if closeErr != nil {
-		return Meta{}, files.Error(model.CodeUnavailable, op, name+" cannot be closed", closeErr)
+		return Meta{}, files.Unavailable(closeErr, op, "%s cannot be closed", name)
 	}
 	return meta, nil
 }

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path"
 	"strings"
@@ -47,12 +46,12 @@ func Create(fsys vfs.FS, meta Meta) (*Writer, error) {
 	}
 	for _, dir := range []string{files.SnapshotsDir, files.TmpDir} {
 		if err := fsys.MkdirAll(dir); err != nil {
-			return nil, files.Error(model.CodeUnavailable, op, dir+"/ cannot be made", err)
+			return nil, files.Unavailable(err, op, "%s/ cannot be made", dir)
 		}
 	}
 	var err error
 	if w.file, err = files.CreateTmp(fsys, w.tmp); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, w.tmp+" cannot be made", err)
+		return nil, files.Unavailable(err, op, "%s cannot be made", w.tmp)
 	}
 	if err := w.write(appendBlock(nil, headerMagic, header)); err != nil {
 		return nil, errors.Join(err, w.Abort())
@@ -62,8 +61,7 @@ func Create(fsys vfs.FS, meta Meta) (*Writer, error) {
 
 func (w *Writer) write(p []byte) error {
 	if _, err := w.file.WriteAt(p, w.offset); err != nil {
-		w.failed = files.Error(model.CodeUnavailable,
-			"write snapshot", fmt.Sprintf("snapshot %d cannot be written", w.index), err)
+		w.failed = files.Unavailable(err, "write snapshot", "snapshot %d cannot be written", w.index)
 		return w.failed
 	}
 	w.offset += int64(len(p))
@@ -147,8 +145,7 @@ func (w *Writer) Finish() error {
 		err = w.fs.SyncDir(files.SnapshotsDir)
 	}
 	if err != nil {
-		w.failed = files.Error(model.CodeUnavailable,
-			"write snapshot", fmt.Sprintf("snapshot %d cannot be made durable", w.index), err)
+		w.failed = files.Unavailable(err, "write snapshot", "snapshot %d cannot be made durable", w.index)
 	}
 	return w.failed
 }
@@ -183,7 +180,7 @@ func List(fsys vfs.FS) ([]uint64, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, "list snapshots", files.SnapshotsDir+"/ cannot be listed", err)
+		return nil, files.Unavailable(err, "list snapshots", "%s/ cannot be listed", files.SnapshotsDir)
 	}
 	var indexes []uint64
 	for _, name := range names { // sorted, and so by index
@@ -207,7 +204,7 @@ func RemoveBelow(fsys vfs.FS, index uint64) error {
 			break
 		}
 		if err := fsys.Remove(fileName(i)); err != nil {
-			return files.Error(model.CodeUnavailable, op, fileName(i)+" cannot be removed", err)
+			return files.Unavailable(err, op, "%s cannot be removed", fileName(i))
 		}
 		removed = true
 	}
@@ -215,7 +212,7 @@ func RemoveBelow(fsys vfs.FS, index uint64) error {
 		return nil
 	}
 	if err := fsys.SyncDir(files.SnapshotsDir); err != nil {
-		return files.Error(model.CodeUnavailable, op, files.SnapshotsDir+"/ cannot be synced", err)
+		return files.Unavailable(err, op, "%s/ cannot be synced", files.SnapshotsDir)
 	}
 	return nil
 }

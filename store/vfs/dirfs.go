@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -176,7 +177,7 @@ func (d *DirFS) Stat(name string) (FileInfo, error) {
 	if err != nil {
 		return FileInfo{}, err
 	}
-	return FileInfo{Size: info.Size(), ModTime: info.ModTime(), IsDir: info.IsDir()}, nil
+	return FileInfo{Size: info.Size(), IsDir: info.IsDir()}, nil
 }
 
 // SyncDir implements FS.
@@ -199,13 +200,7 @@ func syncDirectory(p string) error {
 // Usage implements FS. Free is what an unprivileged writer may still use.
 func (d *DirFS) Usage() (total, free int64, err error) {
 	var st unix.Statfs_t
-	for {
-		err = unix.Statfs(d.root, &st)
-		if !errors.Is(err, unix.EINTR) {
-			break
-		}
-	}
-	if err != nil {
+	if err := uninterrupted(func() error { return unix.Statfs(d.root, &st) }); err != nil {
 		return 0, 0, &fs.PathError{Op: "statfs", Path: d.root, Err: err}
 	}
 	block := int64(st.Bsize) //nolint:unconvert // it is another type on other systems
@@ -257,18 +252,23 @@ func (d *DirFS) Lock(name string) (io.Closer, error) {
 	return locked, nil
 }
 
-func flock(f *os.File) error {
-	for {
-		if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EINTR) {
-			return err
-		}
-	}
-}
-
 // lockedFiles are released when they are closed.
 type lockedFiles [2]*os.File
 
 func (l lockedFiles) Close() error { return errors.Join(l[0].Close(), l[1].Close()) }
+
+func flock(f *os.File) error {
+	return uninterrupted(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
+}
+
+// uninterrupted repeats a system call until no signal interrupts it.
+func uninterrupted(call func() error) error {
+	for {
+		if err := call(); !errors.Is(err, unix.EINTR) {
+			return err
+		}
+	}
+}
 
 // dirFile is an open real file.
 type dirFile struct {
@@ -304,18 +304,8 @@ func (f dirFile) Sync() error {
 		return err
 	}
 	var syncErr error
-	err = conn.Control(func(fd uintptr) {
-		for {
-			syncErr = fdatasync(int(fd))
-			if !errors.Is(syncErr, unix.EINTR) {
-				return
-			}
-		}
-	})
-	if err == nil {
-		err = syncErr
-	}
-	if err != nil {
+	err = conn.Control(func(fd uintptr) { syncErr = uninterrupted(func() error { return fdatasync(int(fd)) }) })
+	if err = cmp.Or(err, syncErr); err != nil {
 		return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 	}
 	return nil

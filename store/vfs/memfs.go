@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 )
 
 // ErrCrashed is what every operation on a MemFS returns once it has crashed.
@@ -32,7 +31,7 @@ type MemFS struct {
 	capacity int64 // 0: unlimited
 
 	crashed   bool
-	mutations int64 // mutating operations so far; also the clock of ModTime
+	mutations int64 // mutating operations so far
 	crashIn   int   // the crashIn-th mutating operation from now crashes; 0: none
 	onCrash   func()
 	syncFails []memSyncFail
@@ -159,13 +158,11 @@ func (m *MemFS) create(name string) (*memInode, error) {
 	if dir.current[base] != nil || m.dirs[name] != nil {
 		return nil, fs.ErrExist
 	}
-	inode := &memInode{links: 1, dirty: map[int64][]byte{}, lost: map[int64][]byte{}, modified: m.now()}
+	inode := &memInode{links: 1, dirty: map[int64][]byte{}, lost: map[int64][]byte{}}
 	dir.current[base] = inode
 	m.pending = append(m.pending, memEntryOp{toDir: dirName, toName: base, inode: inode})
 	return inode, nil
 }
-
-func (m *MemFS) now() time.Time { return time.Unix(m.mutations, 0).UTC() }
 
 // Open implements FS.
 func (m *MemFS) Open(name string) (File, error) { return m.open(name, true) }
@@ -322,7 +319,7 @@ func (m *MemFS) Stat(name string) (FileInfo, error) {
 	var info FileInfo
 	err := m.do("stat", name, false, func() error {
 		if m.dirs[name] != nil {
-			info = FileInfo{IsDir: true, ModTime: time.Unix(0, 0).UTC()}
+			info = FileInfo{IsDir: true}
 			return nil
 		}
 		dir, _, base, err := m.lookup(name)
@@ -333,7 +330,7 @@ func (m *MemFS) Stat(name string) (FileInfo, error) {
 		if inode == nil {
 			return fs.ErrNotExist
 		}
-		info = FileInfo{Size: int64(len(inode.data)), ModTime: inode.modified}
+		info = FileInfo{Size: int64(len(inode.data))}
 		return nil
 	})
 	return info, err

@@ -176,7 +176,7 @@ func (n *memInode) afterPowerLoss(random *rand.Rand) *memInode {
 	}
 	data = data[:size:size]
 	return &memInode{
-		data: data, durableSize: size, lowSize: size, counted: size, modified: n.modified,
+		data: data, durableSize: size, lowSize: size, counted: size,
 		dirty: map[int64][]byte{}, lost: map[int64][]byte{},
 	}
 }

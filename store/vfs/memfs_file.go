@@ -3,8 +3,8 @@ package vfs
 import (
 	"io"
 	"io/fs"
+	"maps"
 	"syscall"
-	"time"
 )
 
 // MemBlock is the unit in which unsynced contents survive a crash of a MemFS or not;
@@ -25,7 +25,6 @@ type memInode struct {
 	lost        map[int64][]byte // written before a Sync that failed: clean, readable, not durable
 	links       int
 	counted     int64 // the part of MemFS.used that is this file
-	modified    time.Time
 }
 
 // touch marks a block as dirty before it changes, and saves its on-disk content.
@@ -86,9 +85,7 @@ func (n *memInode) synced() {
 
 // syncFailed mimics the kernel after a failed writeback: it marks the pages clean, so they are never written.
 func (n *memInode) syncFailed() {
-	for block, old := range n.dirty {
-		n.lost[block] = old
-	}
+	maps.Copy(n.lost, n.dirty)
 	clear(n.dirty)
 	n.sizeDirty = false
 }
@@ -169,7 +166,6 @@ func (f *memFile) account() {
 		f.fs.used += int64(len(n.data)) - n.counted
 		n.counted = int64(len(n.data))
 	}
-	n.modified = f.fs.now()
 }
 
 func (n *memInode) write(p []byte, off int64) int {

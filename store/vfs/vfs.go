@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"syscall"
-	"time"
 )
 
 // FS is the small file-system interface that everything durable goes through.
@@ -41,9 +40,8 @@ type FS interface {
 
 // FileInfo is the result of Stat.
 type FileInfo struct {
-	Size    int64
-	ModTime time.Time
-	IsDir   bool
+	Size  int64
+	IsDir bool
 }
 
 // File is an open file. ReadAt and WriteAt may be called concurrently.

@@ -22,7 +22,7 @@ func (v *Store) ReadAside(
 	}
 	names, err := v.fs.List(files.QuarantineDir)
 	if files.IgnoreMissing(err) != nil {
-		return nil, files.Error(model.CodeUnavailable, op, files.QuarantineDir+"/ cannot be listed", err)
+		return nil, files.Unavailable(err, op, "%s/ cannot be listed", files.QuarantineDir)
 	}
 	var copies []string
 	for _, tier := range model.Tiers {

@@ -57,7 +57,7 @@ func (v *Store) OpenCheck(id model.VolumeID) (*Check, error) {
 		c.file, err = v.fs.OpenReadOnly(volName(vol.tier, id))
 	}
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", id), err)
+		return nil, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	return c, nil
 }
@@ -87,16 +87,14 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 		c.cause = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at)
 		return 0, true, nil
 	}
-	return 0, true, files.Error(model.CodeUnavailable,
-		"check volume", fmt.Sprintf("volume %d cannot be read at byte %d", c.vol.id, c.at), err)
+	return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be read at byte %d", c.vol.id, c.at)
 }
 
 // stepRecords verifies whole records until it has read at least most bytes or reaches the end.
 func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 	size, err := c.file.Size()
 	if err != nil {
-		return 0, true, files.Error(model.CodeUnavailable,
-			"check volume", fmt.Sprintf("volume %d cannot be measured", c.vol.id), err)
+		return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be measured", c.vol.id)
 	}
 	w, from := files.NewWindow(c.file, min(size, int64(c.end))), c.at
 	for c.at = max(c.at, DataStart); c.at < c.end && c.at-from < most; {
@@ -108,8 +106,8 @@ func (c *Check) stepRecords(most uint64) (read uint64, done bool, err error) {
 		case errors.Is(err, syscall.EIO):
 			c.cause = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at)
 		case err != nil:
-			return c.at - from, true, files.Error(model.CodeUnavailable,
-				"check volume", fmt.Sprintf("volume %d cannot be read at byte %d", c.vol.id, c.at), err)
+			return c.at - from, true, files.Unavailable(err, "check volume",
+				"volume %d cannot be read at byte %d", c.vol.id, c.at)
 		}
 		if c.cause != "" {
 			return c.at - from, true, nil
@@ -162,8 +160,8 @@ func (c *Check) remember() error {
 		return nil
 	}
 	meta.damaged = c.cause != ""
-	return files.Error(model.CodeUnavailable, "check volume",
-		fmt.Sprintf("the meta of volume %d cannot be written", c.vol.id), c.vol.saveMeta(c.volumes.fs, meta))
+	return files.Unavailable(c.vol.saveMeta(c.volumes.fs, meta), "check volume",
+		"the meta of volume %d cannot be written", c.vol.id)
 }
 
 // maxSuspects limits the suspects kept between two calls of TakeSuspects.

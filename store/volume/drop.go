@@ -25,12 +25,11 @@ func (v *Store) Drop(id model.VolumeID, replicaGen uint64) error {
 	defer v.opening.Unlock()
 	return v.leave(op, id, replicaGen, func(vol *volume) error {
 		if err := v.mark(vol.tier, id, extDrop); err != nil {
-			return files.Error(model.CodeUnavailable,
-				op, fmt.Sprintf("the copy of volume %d cannot be deleted; it is as it was", id), err)
+			return files.Unavailable(err, op, "the copy of volume %d cannot be deleted; it is as it was", id)
 		}
 		v.remove(vol)
-		return files.Error(model.CodeUnavailable, op,
-			fmt.Sprintf("the files of volume %d cannot be deleted yet; drop it again", id), v.finishDrop(vol.tier, id))
+		return files.Unavailable(v.finishDrop(vol.tier, id), op,
+			"the files of volume %d cannot be deleted yet; drop it again", id)
 	})
 }
 
@@ -51,16 +50,16 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 				continue
 			}
 			if err := v.prepareAside(tier, id, reason); err != nil {
-				return files.Error(model.CodeUnavailable, op, what, err)
+				return files.Unavailable(err, op, "%s", what)
 			}
 			if err := v.mark(tier, id, extAside); err != nil {
-				return files.Error(model.CodeUnavailable, op, what, err)
+				return files.Unavailable(err, op, "%s", what)
 			}
 			if tier == vol.tier {
 				v.remove(vol)
 			}
 			if err := v.finishAside(tier, id); err != nil {
-				return files.Error(model.CodeUnavailable, op, what+" yet", err)
+				return files.Unavailable(err, op, "%s yet", what)
 			}
 		}
 		return nil
@@ -71,8 +70,7 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 // holds the opening lock, so no other copy can replace it meanwhile.
 func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func(*volume) error) error {
 	if !v.Has(id) {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("what is left of volume %d cannot be removed", id),
-			v.finishLeaving(id))
+		return files.Unavailable(v.finishLeaving(id), op, "what is left of volume %d cannot be removed", id)
 	}
 	vol, err := v.locked(op, id)
 	if err != nil {
@@ -88,7 +86,7 @@ func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func
 		return model.Errorf(model.CodeConflict, op, "the copy of volume %d takes appends; fence it first", id)
 	}
 	if err := vol.endWriter(); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the writer of volume %d cannot be closed", id), err)
+		return files.Unavailable(err, op, "the writer of volume %d cannot be closed", id)
 	}
 	return away(vol)
 }

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"container/list"
 	"errors"
 	"sync"
 
@@ -16,18 +17,18 @@ type handleCache struct {
 
 	mu   sync.Mutex
 	byID map[model.VolumeID]*handle
-	// newest is the head of a ring through next and prev.
-	newest *handle
+	// recent has the handles of byID, the most recently used first.
+	recent list.List
 }
 
 // handle is one open file. It is closed when it has left the cache and nobody
 // reads it.
 type handle struct {
-	of         *volume // a recreated copy has another pointer
-	file       vfs.File
-	users      int
-	gone       bool
-	next, prev *handle
+	of    *volume // a recreated copy has another pointer
+	file  vfs.File
+	users int
+	gone  bool
+	entry *list.Element
 }
 
 func newHandleCache(fsys vfs.FS, limit int) *handleCache {
@@ -39,10 +40,7 @@ func (c *handleCache) take(of *volume) (*handle, error) {
 	c.mu.Lock()
 	if h := c.byID[of.id]; h != nil && h.of == of {
 		h.users++
-		if c.newest != h {
-			c.unlink(h)
-			c.link(h)
-		}
+		c.recent.MoveToFront(h.entry)
 		c.mu.Unlock()
 		return h, nil
 	}
@@ -60,9 +58,9 @@ func (c *handleCache) take(of *volume) (*handle, error) {
 		return h, nil
 	}
 	c.byID[of.id] = h
-	c.link(h)
+	h.entry = c.recent.PushFront(h)
 	if len(c.byID) > c.limit {
-		_ = c.evict(c.newest.prev) // as in release
+		_ = c.evict(c.recent.Back().Value.(*handle)) // as in release
 	}
 	return h, nil
 }
@@ -101,7 +99,7 @@ func (c *handleCache) forget(of *volume) {
 }
 
 func (c *handleCache) evict(h *handle) error {
-	c.unlink(h)
+	c.recent.Remove(h.entry)
 	delete(c.byID, h.of.id)
 	h.gone = true
 	if h.users == 0 {
@@ -110,33 +108,12 @@ func (c *handleCache) evict(h *handle) error {
 	return nil
 }
 
-func (c *handleCache) link(h *handle) {
-	if c.newest == nil {
-		h.next, h.prev = h, h
-	} else {
-		h.next, h.prev = c.newest, c.newest.prev
-		h.prev.next, h.next.prev = h, h
-	}
-	c.newest = h
-}
-
-func (c *handleCache) unlink(h *handle) {
-	if h.next == h {
-		c.newest = nil
-		return
-	}
-	h.prev.next, h.next.prev = h.next, h.prev
-	if c.newest == h {
-		c.newest = h.next
-	}
-}
-
 func (c *handleCache) close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var errs []error
-	for c.newest != nil {
-		errs = append(errs, c.evict(c.newest))
+	for c.recent.Len() > 0 {
+		errs = append(errs, c.evict(c.recent.Front().Value.(*handle)))
 	}
 	return errors.Join(errs...)
 }

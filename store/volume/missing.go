@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,11 +24,8 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 				"put it back, then start this node again", files.VolumesDir)
 	}
 	states := v.States()
-	first, _ := slices.BinarySearchFunc(states, v.lastChecked.Load(), func(s State, after uint64) int {
-		if uint64(s.ID) <= after {
-			return -1
-		}
-		return 1
+	first, _ := slices.BinarySearchFunc(states, v.lastChecked.Load()+1, func(s State, id uint64) int {
+		return cmp.Compare(uint64(s.ID), id)
 	})
 	for i := range min(most, len(states)) {
 		s := &states[(first+i)%len(states)]
@@ -140,6 +138,6 @@ func (w *Writer) keep(end uint64) error {
 		return nil
 	}
 	w.poison(err)
-	return files.Error(model.CodeUnavailable, "append",
-		fmt.Sprintf("the file of volume %d is gone and cannot be put back; it takes no more appends", w.volume.id), err)
+	return files.Unavailable(err, "append",
+		"the file of volume %d is gone and cannot be put back; it takes no more appends", w.volume.id)
 }

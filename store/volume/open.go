@@ -14,18 +14,12 @@ import (
 // appending from DataStart. conflict: there is one already.
 func (v *Store) Create(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*Writer, error) {
 	const op = "create volume"
-	if !tier.Valid() || id == 0 || generation == 0 {
-		return nil, model.Errorf(model.CodeInvalidArgument, op,
-			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
+	vol, err := newVolume(op, tier, id, generation, replicaGen)
+	if err != nil {
+		return nil, err
 	}
 	v.opening.Lock()
 	defer v.opening.Unlock()
-	if v.Has(id) {
-		return nil, model.Errorf(model.CodeConflict, op, "volume %d is on this node already", id)
-	}
-	vol := &volume{tier: tier, id: id, meta: volumeMeta{
-		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,
-	}}
 	f, err := v.make(op, vol)
 	if err != nil {
 		return nil, err
@@ -37,17 +31,20 @@ func (v *Store) Create(tier model.Tier, id model.VolumeID, generation, replicaGe
 
 // make puts the files of a new copy on the disk, durably.
 func (v *Store) make(op string, vol *volume) (vfs.File, error) {
+	if v.Has(vol.id) {
+		return nil, model.Errorf(model.CodeConflict, op, "volume %d is on this node already", vol.id)
+	}
 	what := fmt.Sprintf("volume %d cannot be made", vol.id)
 	if err := v.finishLeaving(vol.id); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what+" before the copy that was dropped here is gone", err)
+		return nil, files.Unavailable(err, op, "%s before the copy that was dropped here is gone", what)
 	}
 	f, err := v.createFile(vol)
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what, err)
+		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	// Write the meta last: a copy exists once its meta does.
 	if err := files.Replace(v.fs, metaName(vol.tier, vol.id), vol.meta.encode()); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what, errors.Join(err, f.Close()))
+		return nil, files.Unavailable(errors.Join(err, f.Close()), op, "%s", what)
 	}
 	vol.publish(DataStart, DataStart, "")
 	return f, nil
@@ -82,6 +79,17 @@ func (v *Store) createFile(vol *volume) (vfs.File, error) {
 	return f, nil
 }
 
+// newVolume returns the description of an empty copy. It writes nothing.
+func newVolume(op string, tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*volume, error) {
+	if !tier.Valid() || id == 0 || generation == 0 {
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
+	}
+	return &volume{tier: tier, id: id, meta: volumeMeta{
+		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,
+	}}, nil
+}
+
 // Reopen opens a copy for appending at start, for a new generation that the log has given it; bytes beyond start are
 // cut off. The new generation is durable before anything is cut or written. It ends an earlier writer, fence or seal.
 //
@@ -104,7 +112,7 @@ func (v *Store) Reopen(id model.VolumeID, generation, replicaGen, start uint64) 
 	}
 	f, err := v.fs.Open(volName(vol.tier, id))
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", id), err)
+		return nil, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	if err := v.reopen(vol, f, generation, replicaGen, start); err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -117,15 +125,14 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 	const op = "reopen volume"
 	end, err := vol.rescan(f)
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be scanned", vol.id), err)
+		return files.Unavailable(err, op, "volume %d cannot be scanned", vol.id)
 	}
 	if start < DataStart || start > end {
 		return model.Errorf(model.CodeConflict, op,
 			"volume %d is intact up to byte %d; it cannot go on at %d", vol.id, end, start)
 	}
 	if err := vol.endWriter(); err != nil {
-		return files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the earlier writer of volume %d cannot be closed", vol.id), err)
+		return files.Unavailable(err, op, "the earlier writer of volume %d cannot be closed", vol.id)
 	}
 	durable := min(vol.meta.watermark, start)
 	meta := vol.meta
@@ -133,16 +140,14 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 	meta.fenced, meta.sealed, meta.sealedEnd, meta.digest = false, false, 0, volumeMeta{}.digest
 	meta.received, meta.damaged = false, false
 	if err := vol.saveMeta(v.fs, meta); err != nil {
-		return files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the meta of volume %d cannot be written", vol.id), err)
+		return files.Unavailable(err, op, "the meta of volume %d cannot be written", vol.id)
 	}
 	vol.publish(start, durable, "")
 	if err := f.Truncate(int64(start)); err != nil {
-		return files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("volume %d cannot be cut to %d bytes", vol.id, start), err)
+		return files.Unavailable(err, op, "volume %d cannot be cut to %d bytes", vol.id, start)
 	}
 	if err := rewriteAndSync(f, durable, start); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be made durable", vol.id), err)
+		return files.Unavailable(err, op, "volume %d cannot be made durable", vol.id)
 	}
 	vol.publish(start, start, "")
 	return nil
@@ -168,16 +173,8 @@ func (v *volume) rescan(f vfs.File) (uint64, error) {
 // rewriteAndSync rewrites [from,to) unchanged and syncs. Readable bytes may exist only in the page cache, because a
 // failed sync marks its pages clean. Only a new write makes them dirty again.
 func rewriteAndSync(f vfs.File, from, to uint64) error {
-	buf := make([]byte, min(files.WindowBytes, to-from))
-	for from < to {
-		p := buf[:min(uint64(len(buf)), to-from)]
-		if err := vfs.ReadFull(f, p, int64(from)); err != nil {
-			return err
-		}
-		if _, err := f.WriteAt(p, int64(from)); err != nil {
-			return err
-		}
-		from += uint64(len(p))
+	if err := files.CopyRange(f, f, int64(from), int64(to)); err != nil {
+		return err
 	}
 	return f.Sync()
 }
@@ -203,13 +200,12 @@ func (v *Store) fence(vol *volume) (uint64, error) {
 	}
 	end, watermark, err := v.makeDurable(vol)
 	if err != nil {
-		return 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be read", vol.id), err)
+		return 0, files.Unavailable(err, op, "volume %d cannot be read", vol.id)
 	}
 	meta := vol.meta
 	meta.fenced, meta.watermark = true, max(meta.watermark, watermark)
 	if err := vol.saveMeta(v.fs, meta); err != nil {
-		return 0, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the fence of volume %d cannot be written", vol.id), err)
+		return 0, files.Unavailable(err, op, "the fence of volume %d cannot be written", vol.id)
 	}
 	vol.publish(end, watermark, vol.snapshot().Damage)
 	return watermark, nil

@@ -17,19 +17,13 @@ import (
 // already.
 func (v *Store) Receive(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) error {
 	const op = "receive volume"
-	if !tier.Valid() || id == 0 || generation == 0 {
-		return model.Errorf(model.CodeInvalidArgument, op,
-			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
+	vol, err := newVolume(op, tier, id, generation, replicaGen)
+	if err != nil {
+		return err
 	}
+	vol.meta.fenced, vol.meta.received = true, true
 	v.opening.Lock()
 	defer v.opening.Unlock()
-	if v.Has(id) {
-		return model.Errorf(model.CodeConflict, op, "volume %d is on this node already", id)
-	}
-	vol := &volume{tier: tier, id: id, meta: volumeMeta{
-		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,
-		fenced: true, received: true,
-	}}
 	f, err := v.make(op, vol)
 	if err != nil {
 		return err
@@ -68,7 +62,7 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 	meta.generation, meta.replicaGen = generation, replicaGen
 	meta.sealed, meta.sealedEnd, meta.digest = false, 0, volumeMeta{}.digest // until Settle has seen its bytes
 	if err := vol.saveMeta(v.fs, meta); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the meta of volume %d cannot be written", id), err)
+		return files.Unavailable(err, op, "the meta of volume %d cannot be written", id)
 	}
 	state := vol.snapshot()
 	vol.publish(state.End, state.Watermark, state.Damage)
@@ -117,8 +111,7 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	meta.sealed, meta.sealedEnd, meta.watermark, meta.damaged = true, end, max(meta.watermark, end), false
 	copy(meta.digest[:], digest)
 	if err := errors.Join(vol.endWriter(), vol.saveMeta(v.fs, meta)); err != nil {
-		return nil, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the seal of volume %d cannot be written", id), err)
+		return nil, files.Unavailable(err, op, "the seal of volume %d cannot be written", id)
 	}
 	vol.publish(state.End, state.Watermark, "")
 	return digest, nil
@@ -147,7 +140,7 @@ func (v *Store) checkRecords(vol *volume, end uint64) error {
 	const op = "check volume"
 	f, err := v.fs.OpenReadOnly(volName(vol.tier, vol.id))
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", vol.id), err)
+		return files.Unavailable(err, op, "volume %d cannot be opened", vol.id)
 	}
 	return closed(f, checkAll(f, vol.id, end))
 }

@@ -171,20 +171,17 @@ func headerCRC(header []byte) uint32 {
 	return crc32.Update(crc, castagnoli, header[recordCRCOffset+4:])
 }
 
-// recordError says why bytes are not a valid record. short means that the record may only be incomplete.
-type recordError struct {
-	what  string
-	short bool
-}
+// recordError says why bytes are not a valid record.
+type recordError struct{ what string }
 
 func (e *recordError) Error() string { return e.what }
 
 var (
-	errRecordShort   = &recordError{"the record is cut off", true}
-	errRecordMagic   = &recordError{"no record begins here", false}
-	errRecordVersion = &recordError{"the record has an unknown format version", false}
-	errRecordLimits  = &recordError{"the record header has a length beyond its limit", false}
-	errRecordCRC     = &recordError{"the record header does not match its checksum", false}
+	errRecordShort   = &recordError{"the record is cut off"}
+	errRecordMagic   = &recordError{"no record begins here"}
+	errRecordVersion = &recordError{"the record has an unknown format version"}
+	errRecordLimits  = &recordError{"the record header has a length beyond its limit"}
+	errRecordCRC     = &recordError{"the record header does not match its checksum"}
 )
 
 // decodeFixed reads the fixed part, so that the header's length is known. It

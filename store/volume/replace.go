@@ -23,25 +23,22 @@ type Replacement struct {
 // Replace begins a replacement of a sealed volume's copy.
 func (v *Store) Replace(tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*Replacement, error) {
 	const op = "replace copy"
-	if !tier.Valid() || id == 0 || generation == 0 {
-		return nil, model.Errorf(model.CodeInvalidArgument, op,
-			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
+	vol, err := newVolume(op, tier, id, generation, replicaGen)
+	if err != nil {
+		return nil, err
 	}
+	vol.meta.fenced, vol.meta.received, vol.meta.sealed = true, true, true
 	v.opening.Lock()
 	v.replacements++
 	name := path.Join(files.TmpDir, fmt.Sprintf("%s.%d.%s", id, v.replacements, extIn))
 	v.opening.Unlock()
-	r := &Replacement{volumes: v, name: name, end: DataStart, vol: &volume{tier: tier, id: id, meta: volumeMeta{
-		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, fenced: true,
-		received: true, sealed: true,
-	}}}
-	var err error
+	r := &Replacement{volumes: v, name: name, end: DataStart, vol: vol}
 	if r.file, err = files.CreateTmp(v.fs, name); err == nil {
 		_, err = r.file.WriteAt(encodeVolumeHeader(tier, id), 0)
 	}
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("a new copy of volume %d cannot be written", id),
-			errors.Join(err, r.Discard()))
+		return nil, files.Unavailable(errors.Join(err, r.Discard()), op,
+			"a new copy of volume %d cannot be written", id)
 	}
 	return r, nil
 }
@@ -54,8 +51,7 @@ func (r *Replacement) Fill(offset uint64, data []byte) error {
 			"the new copy of volume %d ends at byte %d, not %d", r.vol.id, r.end, offset)
 	}
 	if _, err := r.file.WriteAt(data, int64(offset)); err != nil {
-		return files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the new copy of volume %d cannot be written at byte %d", r.vol.id, offset), err)
+		return files.Unavailable(err, op, "the new copy of volume %d cannot be written at byte %d", r.vol.id, offset)
 	}
 	r.end += uint64(len(data))
 	return nil
@@ -75,10 +71,10 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 		}
 	}()
 	if err := r.file.Sync(); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what, err)
+		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	if digest, err = digestOf(r.file, r.end); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what, err)
+		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	if len(want) > 0 {
 		err = vol.sameDigest(op, want, digest)
@@ -97,7 +93,7 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	// The file is named .in until its meta is written, which commits the replacement.
 	in := copyName(vol.tier, vol.id, extIn)
 	if err := errors.Join(v.fs.Rename(r.name, in), v.fs.SyncDir(files.TierDir(vol.tier))); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what, err)
+		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	if err := v.quarantineReplaced(vol, reason); err != nil {
 		return nil, err
@@ -105,14 +101,14 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	vol.meta.sealedEnd, vol.meta.watermark = r.end, r.end
 	copy(vol.meta.digest[:], digest)
 	if err := vol.saveMeta(v.fs, vol.meta); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what, err)
+		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	if err := v.fs.Rename(in, volName(vol.tier, vol.id)); err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, what, err)
+		return nil, files.Unavailable(err, op, "%s", what)
 	}
 	vol.publish(r.end, r.end, "")
 	v.add(vol)
-	return digest, files.Error(model.CodeUnavailable, op, what, v.fs.SyncDir(files.TierDir(vol.tier)))
+	return digest, files.Unavailable(v.fs.SyncDir(files.TierDir(vol.tier)), op, "%s", what)
 }
 
 // quarantineReplaced moves the copy that vol replaces to quarantine.
@@ -120,8 +116,7 @@ func (v *Store) quarantineReplaced(vol *volume, reason string) error {
 	const op = "replace copy"
 	state, here := v.State(vol.id)
 	if !here {
-		return files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("what is left of volume %d cannot be removed", vol.id), v.finishLeaving(vol.id))
+		return files.Unavailable(v.finishLeaving(vol.id), op, "what is left of volume %d cannot be removed", vol.id)
 	}
 	if state.ReplicaGen > vol.meta.replicaGen {
 		return model.Errorf(model.CodeConflict, op,

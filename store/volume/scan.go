@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -62,8 +63,7 @@ func (m *volumeMeta) intactEnd(r io.ReaderAt, size int64, from uint64) (uint64, 
 	w, prev := files.NewWindow(r, size), uint64(0)
 	for {
 		h, _, err := recordAt(w, m.id, int64(from))
-		var bad *recordError
-		if errors.As(err, &bad) || err == nil && !m.follows(&h, from, prev) {
+		if isMismatch(err) || err == nil && !m.follows(&h, from, prev) {
 			return from, nil
 		}
 		if err != nil {
@@ -86,7 +86,7 @@ func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, place
 	}
 	f, err := v.fs.OpenReadOnly(volName(vol.tier, id))
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", id), err)
+		return files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	state := vol.snapshot()
 	err = scanRecords(f, id, max(state.End, vol.durable()), fn)
@@ -97,7 +97,7 @@ func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64,
 	const op = "scan volume"
 	size, err := f.Size()
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be measured", id), err)
+		return files.Unavailable(err, op, "volume %d cannot be measured", id)
 	}
 	w, off := files.NewWindow(f, size), int64(DataStart)
 	damaged, firstAt, firstWhat := 0, int64(0), ""
@@ -118,15 +118,14 @@ func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64,
 		case errors.As(err, &bad):
 			next, err := nextRecord(w, id, off)
 			if err != nil {
-				return files.Error(model.CodeUnavailable,
-					op, fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
+				return files.Unavailable(err, op, "volume %d cannot be read at %d", id, off)
 			}
 			if off < int64(promised) {
 				note(off, bad.what)
 			}
 			off = next
 		default:
-			return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
+			return files.Unavailable(err, op, "volume %d cannot be read at %d", id, off)
 		}
 	}
 	if off < int64(promised) {
@@ -148,29 +147,19 @@ func nextRecord(w *files.Window, id model.VolumeID, off int64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		i := indexMagic(p)
+		i := bytes.Index(p, le.AppendUint32(nil, recordMagic))
 		if i < 0 {
 			off += int64(max(len(p)-4, 0))
 			continue
 		}
 		off += int64(i)
 		_, _, err = recordAt(w, id, off)
-		var bad *recordError
 		if err == nil {
 			return off, nil
 		}
-		if !errors.As(err, &bad) {
+		if !isMismatch(err) {
 			return 0, err
 		}
 	}
 	return w.Size, nil
-}
-
-func indexMagic(p []byte) int {
-	for i := 0; i+4 <= len(p); i++ {
-		if p[i] == 'T' && le.Uint32(p[i:]) == recordMagic {
-			return i
-		}
-	}
-	return -1
 }

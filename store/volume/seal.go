@@ -2,7 +2,6 @@ package volume
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/zeebo/xxh3"
@@ -44,8 +43,7 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 			"volume %d is durable up to byte %d; it cannot be sealed at %d", id, watermark, end)
 	}
 	if err := vol.endWriter(); err != nil {
-		return nil, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the writer of volume %d cannot be closed", id), err)
+		return nil, files.Unavailable(err, op, "the writer of volume %d cannot be closed", id)
 	}
 	if err := v.checkRecords(vol, end); err != nil {
 		if model.CodeOf(err) == model.CodeCorrupt {
@@ -56,14 +54,13 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 	}
 	sum, err := v.digest(vol, end)
 	if err != nil {
-		return nil, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be read", id), err)
+		return nil, files.Unavailable(err, op, "volume %d cannot be read", id)
 	}
 	meta := vol.meta
 	meta.sealed, meta.sealedEnd, meta.watermark = true, end, max(meta.watermark, end)
 	copy(meta.digest[:], sum)
 	if err := vol.saveMeta(v.fs, meta); err != nil {
-		return nil, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the seal of volume %d cannot be written", id), err)
+		return nil, files.Unavailable(err, op, "the seal of volume %d cannot be written", id)
 	}
 	state := vol.snapshot()
 	vol.publish(state.End, state.Watermark, state.Damage)

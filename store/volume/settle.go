@@ -2,7 +2,6 @@ package volume
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"tiercel/cluster/model"
@@ -25,12 +24,12 @@ func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
 	state := vol.snapshot()
 	f, err := v.fs.Open(volName(vol.tier, id))
 	if err != nil {
-		return 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", id), err)
+		return 0, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	defer func() { err = closed(f, err) }()
 	size, err := f.Size()
 	if err != nil {
-		return 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be measured", id), err)
+		return 0, files.Unavailable(err, op, "volume %d cannot be measured", id)
 	}
 	if end = max(end, DataStart); uint64(size) > end || state.End > end {
 		if err := vol.cut(v.fs, f, end, min(end, uint64(size))); err != nil {
@@ -41,7 +40,7 @@ func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
 	// Bytes found after a restart may never have reached the disk.
 	if state.Watermark < state.End {
 		if err := rewriteAndSync(f, state.Watermark, state.End); err != nil {
-			return 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be made durable", id), err)
+			return 0, files.Unavailable(err, op, "volume %d cannot be made durable", id)
 		}
 		vol.publish(state.End, state.End, state.Damage)
 	}
@@ -57,15 +56,14 @@ func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 		meta.sealed, meta.sealedEnd, meta.digest = false, 0, volumeMeta{}.digest
 	}
 	if err := v.saveMeta(fsys, meta); err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("the meta of volume %d cannot be written", v.id), err)
+		return files.Unavailable(err, op, "the meta of volume %d cannot be written", v.id)
 	}
 	// Publish the shorter length first. Otherwise, if the truncation fails halfway, a check could read past the new end
 	// and report damage.
 	length := min(state.End, size)
 	v.publish(length, min(state.Watermark, length), state.Damage)
 	if err := errors.Join(f.Truncate(int64(size)), f.Sync()); err != nil {
-		return files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("volume %d cannot be cut to %d bytes", v.id, size), err)
+		return files.Unavailable(err, op, "volume %d cannot be cut to %d bytes", v.id, size)
 	}
 	return nil
 }
@@ -87,13 +85,12 @@ func (v *Store) Fill(id model.VolumeID, offset uint64, data []byte) (err error) 
 	}
 	f, err := v.fs.Open(volName(vol.tier, id))
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", id), err)
+		return files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	defer func() { err = closed(f, err) }()
 	_, err = f.WriteAt(data, int64(offset))
 	if err = errors.Join(err, f.Sync()); err != nil {
-		return files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("volume %d cannot be written at byte %d", id, offset), err)
+		return files.Unavailable(err, op, "volume %d cannot be written at byte %d", id, offset)
 	}
 	end := offset + uint64(len(data))
 	vol.publish(end, end, state.Damage)
@@ -113,13 +110,12 @@ func (v *Store) ReadRaw(id model.VolumeID, offset uint64, most int) (data []byte
 	}
 	h, err := v.handles.take(vol)
 	if err != nil {
-		return nil, 0, files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", id), err)
+		return nil, 0, files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	defer v.handles.release(h)
 	data = make([]byte, min(uint64(most), watermark-offset))
 	if _, err := h.file.ReadAt(data, int64(offset)); err != nil && !errors.Is(err, io.EOF) {
-		return nil, 0, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("volume %d cannot be read at byte %d", id, offset), err)
+		return nil, 0, files.Unavailable(err, op, "volume %d cannot be read at byte %d", id, offset)
 	}
 	return data, watermark, nil
 }
@@ -145,7 +141,7 @@ func (v *Store) fenced(op string, id model.VolumeID) (*volume, error) {
 
 func closed(f vfs.File, err error) error {
 	if closeErr := f.Close(); err == nil && closeErr != nil {
-		return files.Error(model.CodeUnavailable, "close volume", "a volume cannot be closed", closeErr)
+		return files.Unavailable(closeErr, "close volume", "a volume cannot be closed")
 	}
 	return err
 }

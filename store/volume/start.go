@@ -27,13 +27,11 @@ func Open(fsys vfs.FS, opt Options) (*Store, []State, error) {
 	}
 	v := &Store{fs: fsys, opt: opt, byID: map[model.VolumeID]*volume{}, handles: newHandleCache(fsys, opt.MaxOpenFiles)}
 	if err := files.SyncAside(fsys); err != nil {
-		return nil, nil, files.Error(model.CodeUnavailable,
-			"open volumes", files.QuarantineDir+"/ cannot be synced", err)
+		return nil, nil, files.Unavailable(err, "open volumes", "%s/ cannot be synced", files.QuarantineDir)
 	}
 	for _, tier := range model.Tiers {
 		if err := v.openTier(tier); err != nil {
-			return nil, nil, files.Error(model.CodeUnavailable,
-				"open volumes", files.TierDir(tier)+"/ cannot be read", err)
+			return nil, nil, files.Unavailable(err, "open volumes", "%s/ cannot be read", files.TierDir(tier))
 		}
 	}
 	return v, v.States(), nil

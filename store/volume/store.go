@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -146,12 +147,7 @@ func (v *Store) States() []State {
 		states = append(states, vol.snapshot())
 	}
 	v.mu.RUnlock()
-	slices.SortFunc(states, func(a, b State) int {
-		if a.ID < b.ID {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(states, func(a, b State) int { return cmp.Compare(a.ID, b.ID) })
 	return states
 }
 

@@ -2,7 +2,6 @@ package volume
 
 import (
 	"errors"
-	"fmt"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -20,7 +19,7 @@ func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed 
 	}
 	f, err := v.fs.OpenReadOnly(volName(vol.tier, id))
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be opened", id), err)
+		return files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	size, err := f.Size()
 	if err == nil {
@@ -34,8 +33,7 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, 
 	for off < end {
 		p := buf[:min(int64(len(buf)), end-off)]
 		if err := vfs.ReadFull(f, p, off); err != nil {
-			return files.Error(model.CodeUnavailable,
-				"walk volume", fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
+			return files.Unavailable(err, "walk volume", "volume %d cannot be read at %d", id, off)
 		}
 		h, err := decodeHeader(p)
 		if err == nil && h.volume == uint64(id) && off+int64(h.recordBytes()) <= end {
@@ -46,8 +44,7 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, 
 			continue
 		}
 		if off, err = nextRecord(files.NewWindow(f, end), id, off); err != nil {
-			return files.Error(model.CodeUnavailable,
-				"walk volume", fmt.Sprintf("volume %d cannot be read at %d", id, off), err)
+			return files.Unavailable(err, "walk volume", "volume %d cannot be read at %d", id, off)
 		}
 	}
 	return nil

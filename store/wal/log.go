@@ -189,8 +189,7 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 		if cutErr := a.file.Truncate(a.size); cutErr != nil {
 			w.poisoned = fmt.Errorf("what a failed write left could not be cut off: %w", cutErr)
 		}
-		return files.Error(model.CodeUnavailable,
-			"append to log", fmt.Sprintf("%s cannot be written at byte %d", a.path(), a.size), err)
+		return files.Unavailable(err, "append to log", "%s cannot be written at byte %d", a.path(), a.size)
 	}
 	w.mu.Lock()
 	a.size += int64(len(buf))

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"fmt"
 	"sort"
 
 	"tiercel/cluster/model"
@@ -70,8 +69,7 @@ func (r *frameRef) read() ([]Entry, error) {
 	const op = "read log"
 	p := make([]byte, r.bytes)
 	if err := vfs.ReadFull(r.segment.file, p, r.offset); err != nil {
-		return nil, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("%s cannot be read at byte %d", r.segment.path(), r.offset), err)
+		return nil, files.Unavailable(err, op, "%s cannot be read at byte %d", r.segment.path(), r.offset)
 	}
 	f, err := decodeFrame(p)
 	if err == nil &&

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -42,7 +43,7 @@ func Open(fsys vfs.FS, opt Options) (*Log, *Recovery, error) {
 			break
 		}
 		if err := fsys.MkdirAll(dir); err != nil {
-			return nil, nil, files.Error(model.CodeUnavailable, op, dir+"/ cannot be made", err)
+			return nil, nil, files.Unavailable(err, op, "%s/ cannot be made", dir)
 		}
 	}
 	r := recoverer{w: &Log{fs: fsys, opt: opt}}
@@ -102,7 +103,7 @@ func (r *recoverer) finishReadOnly(void []*segment) error {
 	for _, s := range void {
 		r.open = slices.DeleteFunc(r.open, func(o *segment) bool { return o == s })
 		if err := s.file.Close(); err != nil {
-			return files.Error(model.CodeUnavailable, "open log", s.path()+" cannot be closed", err)
+			return files.Unavailable(err, "open log", "%s cannot be closed", s.path())
 		}
 	}
 	return nil
@@ -116,7 +117,7 @@ func (r *recoverer) openSegments() error {
 		return nil
 	}
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, "log/ cannot be listed", err)
+		return files.Unavailable(err, op, "log/ cannot be listed")
 	}
 	open := r.w.fs.Open
 	if r.w.opt.ReadOnly {
@@ -130,16 +131,16 @@ func (r *recoverer) openSegments() error {
 		name = path.Join(files.LogDir, name)
 		f, err := open(name)
 		if err != nil {
-			return files.Error(model.CodeUnavailable, op, name+" cannot be opened", err)
+			return files.Unavailable(err, op, "%s cannot be opened", name)
 		}
 		s := &segment{file: f}
 		r.open = append(r.open, s)
 		if s.size, err = f.Size(); err != nil {
-			return files.Error(model.CodeUnavailable, op, name+" cannot be measured", err)
+			return files.Unavailable(err, op, "%s cannot be measured", name)
 		}
 		p := make([]byte, min(s.size, segmentHeader))
 		if err := vfs.ReadFull(f, p, 0); err != nil {
-			return files.Error(model.CodeUnavailable, op, name+" cannot be read", err)
+			return files.Unavailable(err, op, "%s cannot be read", name)
 		}
 		s.header, err = decodeHeader(p)
 		if err == nil && (s.seq != seq || s.first != first) {
@@ -214,15 +215,13 @@ func (r *recoverer) readFrames(s *segment, newest bool) (end int64, err error) {
 		f, bytes, err := frameAt(win, off)
 		switch {
 		case files.IsReadFailure(err):
-			return 0, files.Error(model.CodeUnavailable,
-				"open log", fmt.Sprintf("%s cannot be read at byte %d", s.path(), off), err)
+			return 0, files.Unavailable(err, "open log", "%s cannot be read at byte %d", s.path(), off)
 		case err != nil && !newest:
 			return 0, damaged(s.path(), off, err)
 		case err != nil:
 			durable, scanErr := durableBeyond(win, off)
 			if scanErr != nil {
-				return 0, files.Error(model.CodeUnavailable,
-					"open log", fmt.Sprintf("%s cannot be read", s.path()), scanErr)
+				return 0, files.Unavailable(scanErr, "open log", "%s cannot be read", s.path())
 			}
 			if durable {
 				return 0, damaged(s.path(), off, err)
@@ -269,7 +268,7 @@ func (r *recoverer) renew() error {
 	if old.size == segmentHeader && r.torn == 0 {
 		old.durable = old.size
 		if err := w.fs.SyncDir(files.LogDir); err != nil {
-			return files.Error(model.CodeUnavailable, "open log", "log/ cannot be synced", err)
+			return files.Unavailable(err, "open log", "log/ cannot be synced")
 		}
 		return nil
 	}
@@ -295,7 +294,7 @@ func (r *recoverer) renew() error {
 func (r *recoverer) remove(s *segment) error {
 	r.open = slices.DeleteFunc(r.open, func(o *segment) bool { return o == s })
 	if err := s.file.Close(); err != nil {
-		return files.Error(model.CodeUnavailable, "open log", s.path()+" cannot be closed", err)
+		return files.Unavailable(err, "open log", "%s cannot be closed", s.path())
 	}
 	return removeSegment(r.w.fs, s.path())
 }
@@ -325,7 +324,7 @@ func durableBeyond(win *files.Window, off int64) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		i := indexFrameMagic(p)
+		i := bytes.Index(p, le.AppendUint32(nil, frameMagic))
 		if i < 0 {
 			at += int64(max(len(p)-4, 0))
 			continue
@@ -342,21 +341,12 @@ func durableBeyond(win *files.Window, off int64) (bool, error) {
 	return false, nil
 }
 
-func indexFrameMagic(p []byte) int {
-	for i := 0; i+4 <= len(p); i++ {
-		if p[i] == 'T' && le.Uint32(p[i:]) == frameMagic {
-			return i
-		}
-	}
-	return -1
-}
-
 // HoldsEntries reports whether log/ holds anything. A member's log starts after a snapshot, so a segment's name usually
 // answers that. Only a log that starts at index 1 is read.
 func HoldsEntries(fsys vfs.FS) (bool, error) {
 	names, err := files.ListIfExists(fsys, files.LogDir)
 	if err != nil {
-		return false, files.Error(model.CodeUnavailable, "open log", "log/ cannot be listed", err)
+		return false, files.Unavailable(err, "open log", "log/ cannot be listed")
 	}
 	found := false
 	for _, name := range names {

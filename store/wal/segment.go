@@ -23,12 +23,12 @@ func (w *Log) createSegment(s *segment, from *segment) error {
 	what := s.path() + " cannot be made"
 	size, err := w.fillSegment(tmp, s, from)
 	if err != nil {
-		return files.Error(model.CodeUnavailable, op, what, errors.Join(err, files.IgnoreMissing(w.fs.Remove(tmp))))
+		return files.Unavailable(errors.Join(err, files.IgnoreMissing(w.fs.Remove(tmp))), op, "%s", what)
 	}
 	err = w.fs.Rename(tmp, s.path())
 	if err != nil {
 		if _, statErr := w.fs.Stat(s.path()); errors.Is(statErr, fs.ErrNotExist) {
-			return files.Error(model.CodeUnavailable, op, what, errors.Join(err, files.IgnoreMissing(w.fs.Remove(tmp))))
+			return files.Unavailable(errors.Join(err, files.IgnoreMissing(w.fs.Remove(tmp))), op, "%s", what)
 		}
 	}
 	if err == nil {
@@ -98,10 +98,10 @@ func (w *Log) fillSegment(tmp string, s, from *segment) (size int64, err error) 
 // each with a sync, so that a crash never leaves a hole.
 func removeSegment(fsys vfs.FS, name string) error {
 	if err := fsys.Remove(name); err != nil {
-		return files.Error(model.CodeUnavailable, "truncate log", name+" cannot be removed", err)
+		return files.Unavailable(err, "truncate log", "%s cannot be removed", name)
 	}
 	if err := fsys.SyncDir(files.LogDir); err != nil {
-		return files.Error(model.CodeUnavailable, "truncate log", files.LogDir+"/ cannot be synced", err)
+		return files.Unavailable(err, "truncate log", "%s/ cannot be synced", files.LogDir)
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (w *Log) TruncateBefore(index uint64) error {
 		err = s.file.Close()
 		w.mu.Unlock()
 		if err != nil {
-			return files.Error(model.CodeUnavailable, op, s.path()+" cannot be closed", err)
+			return files.Unavailable(err, op, "%s cannot be closed", s.path())
 		}
 	}
 	return nil
@@ -166,7 +166,7 @@ func (w *Log) Reset(index, term uint64) error {
 	w.mu.Unlock()
 	for _, s := range old {
 		if err := s.file.Close(); err != nil {
-			return files.Error(model.CodeUnavailable, op, s.path()+" cannot be closed", err)
+			return files.Unavailable(err, op, "%s cannot be closed", s.path())
 		}
 		// The segment is already superseded. If this fails, the next start removes it.
 		if err := removeSegment(w.fs, s.path()); err != nil {

@@ -111,10 +111,7 @@ func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	}
 	c.next++
 	c.lookup = c.next
-	ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: c.lookup},
-		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{}}}},
-	})
+	ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), messages.StatusLookup(c.lookup, &messages.ClusterStatus{}))
 }
 
 func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
@@ -137,8 +134,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	c.job = nil
 	for _, job := range s.Jobs {
-		if job.Kind == messages.JobKind_COMPACTION &&
-			(job.State == messages.JobState_RUNNING || job.State == messages.JobState_PAUSED) {
+		if job.Kind == messages.JobKind_COMPACTION && job.Active() {
 			c.job = job
 		}
 	}

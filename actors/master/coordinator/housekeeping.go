@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"maps"
-	"slices"
 
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
@@ -13,11 +12,7 @@ import (
 func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})
 	old := ctx.Now().Add(-propose.Timeout)
-	for _, id := range slices.Collect(maps.Keys(c.proposals)) {
-		if c.proposals[id].since.Before(old) {
-			delete(c.proposals, id)
-		}
-	}
+	maps.DeleteFunc(c.proposals, func(_ uint64, p *proposal) bool { return p.since.Before(old) })
 	c.maintainQuotas(ctx)
 	c.detectSlowDisks(ctx)
 	c.raiseVersion(ctx)

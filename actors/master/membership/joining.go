@@ -123,7 +123,7 @@ func (ms *Membership) registerOrReply(ctx *runtime.Context, to *actor.PID, m *me
 	if ms.greets[m.Node] == nil && len(ms.greets) >= maxGreets {
 		return // the node greets again
 	}
-	ms.greets[m.Node] = &greeting{to: to, m: m}
+	ms.greets[m.Node] = &request[*messages.Greet]{to: to, m: m}
 	ms.register(ctx, m.Node, m.Worker)
 }
 

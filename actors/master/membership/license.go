@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/license"
@@ -90,12 +88,6 @@ func (ms *Membership) reportWrongClocks(ctx *runtime.Context, now time.Time) {
 	ms.clocksWrong = len(warnings) > 0
 }
 
-// installing is a licence that waits for the next read of the catalog, because it is compared with the present one.
-type installing struct {
-	to *actor.PID
-	m  *messages.InstallLicense
-}
-
 // onInstallLicense keeps a licence until the catalog has been read, and starts that read.
 func (ms *Membership) onInstallLicense(ctx *runtime.Context, m *messages.InstallLicense) {
 	w := installing{to: ctx.Sender(), m: m}
@@ -109,6 +101,9 @@ func (ms *Membership) onInstallLicense(ctx *runtime.Context, m *messages.Install
 }
 
 const maxInstalls = 100
+
+// installing is a licence that waits for the next read of the catalog, because it is compared with the present one.
+type installing request[*messages.InstallLicense]
 
 // install verifies the licences that wait, and logs those that are valid.
 func (ms *Membership) install(ctx *runtime.Context) {

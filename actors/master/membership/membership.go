@@ -49,12 +49,12 @@ type Membership struct {
 	volumes    []*messages.VolumeRow
 	log        *messages.DescribeLogReply
 	conf       *raftpb.ConfState
-	workers    []election.Candidate  // all workers
-	candidates []*messages.Candidate // the voters, the best first
-	logMembers []*messages.Peer      // voters and learners
-	lookup     uint64                // number of the newest lookup
-	lists      []waiting
-	describes  []masterRequest
+	workers    []election.Candidate                // all workers
+	candidates []*messages.Candidate               // the voters, the best first
+	logMembers []*messages.Peer                    // voters and learners
+	lookup     uint64                              // number of the newest lookup
+	lists      []request[*messages.ListWorkers]    // answered after the next read of the catalog
+	describes  []request[*messages.DescribeMaster] // likewise
 	installs   []installing
 	lag        map[string]*messages.FollowerLag // of the workers whose copies are behind
 	slow       []string                         // nodes whose disk is much slower than the others
@@ -62,32 +62,21 @@ type Membership struct {
 	clocksWrong bool
 
 	propose.Proposer
-	deciding  map[string]time.Time // when a command about a node was proposed, until its outcome comes
-	greets    map[string]*greeting // by node
-	claims    map[string]*claimant // by node
-	changing  time.Time            // when the newest change of voters was ordered
-	better    int                  // consecutive catalog reads with a better candidate
-	restUntil time.Time            // no hand-over before
-	handing   *handOver            // the newest one; nil: none
-	braking   time.Time            // when a change of the storm brake was proposed, until its outcome comes
+	deciding  map[string]time.Time                 // when a command about a node was proposed, until its outcome comes
+	greets    map[string]*request[*messages.Greet] // by node, until it is registered
+	claims    map[string]*claimant                 // by node
+	changing  time.Time                            // when the newest change of voters was ordered
+	better    int                                  // consecutive catalog reads with a better candidate
+	restUntil time.Time                            // no hand-over before
+	handing   *handOver                            // the newest one; nil: none
+	// when a change of the storm brake was proposed, until its outcome comes
+	braking time.Time
 }
 
-// greeting is a node that waits until it is registered.
-type greeting struct {
+// request is a message that is answered later, and its sender.
+type request[M any] struct {
 	to *actor.PID
-	m  *messages.Greet
-}
-
-// waiting is a ListWorkers request that is answered after the next read of the catalog.
-type waiting struct {
-	to *actor.PID
-	m  *messages.ListWorkers
-}
-
-// masterRequest is a DescribeMaster request that is answered after the next read of the catalog.
-type masterRequest struct {
-	to *actor.PID
-	m  *messages.DescribeMaster
+	m  M
 }
 
 // handOver is a transfer of the lead to another node.
@@ -114,7 +103,7 @@ func New(cfg Config) *Membership {
 	return &Membership{
 		cfg: cfg, beats: make(map[string]*messages.Heartbeat), lastSeen: make(map[string]time.Time),
 		conf: &raftpb.ConfState{}, Proposer: propose.New(cfg.CoordinatorPath), deciding: make(map[string]time.Time),
-		greets: make(map[string]*greeting), claims: make(map[string]*claimant),
+		greets: make(map[string]*request[*messages.Greet]), claims: make(map[string]*claimant),
 		brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
 	}
 }
@@ -184,11 +173,8 @@ func (ms *Membership) onCheckDue(ctx *runtime.Context) {
 
 func (ms *Membership) readCatalog(ctx *runtime.Context, full bool) {
 	ms.lookup++
-	ctx.Request(ctx.Runtime().Local(ms.cfg.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: ms.lookup}, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_Status{
-			Status: &messages.ClusterStatus{OpenVolumesOnly: !full},
-		}}},
-	})
+	ctx.Request(ctx.Runtime().Local(ms.cfg.CatalogPath),
+		messages.StatusLookup(ms.lookup, &messages.ClusterStatus{OpenVolumesOnly: !full}))
 }
 
 func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {

@@ -22,7 +22,7 @@ func (ms *Membership) onDescribeMaster(ctx *runtime.Context, m *messages.Describ
 			model.Errorf(model.CodeOverloaded, "describe the master", "%d such questions wait", len(ms.describes)))})
 		return
 	}
-	ms.describes = append(ms.describes, masterRequest{to: ctx.Sender(), m: m})
+	ms.describes = append(ms.describes, request[*messages.DescribeMaster]{to: ctx.Sender(), m: m})
 	if len(ms.describes) == 1 {
 		ms.readCatalog(ctx, len(ms.lists) > 0)
 	}

@@ -16,7 +16,7 @@ func (ms *Membership) onListWorkers(ctx *runtime.Context, m *messages.ListWorker
 			model.Errorf(model.CodeOverloaded, "list workers", "%d such questions wait", len(ms.lists)))})
 		return
 	}
-	ms.lists = append(ms.lists, waiting{to: ctx.Sender(), m: m})
+	ms.lists = append(ms.lists, request[*messages.ListWorkers]{to: ctx.Sender(), m: m})
 	if len(ms.lists) == 1 {
 		ms.readCatalog(ctx, true)
 	}
@@ -76,8 +76,7 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 		}
 	}
 	for _, v := range ms.volumes {
-		if withVolumes &&
-			slices.ContainsFunc(v.Members, func(m *messages.VolumeMember) bool { return m.Node == node }) {
+		if withVolumes && v.MemberOn(node) != nil {
 			out.Volumes = append(out.Volumes, v)
 		}
 	}

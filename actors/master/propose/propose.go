@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"maps"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -15,17 +16,38 @@ const Timeout = 2 * time.Minute
 type Proposer struct {
 	coordinator string // path
 	newest      uint64 // number of the newest command
-	waiting     map[uint64]waiting
+	waiting     Callbacks[*messages.CommitOutcome]
 }
 
-type waiting struct {
+// Callbacks has the functions that wait for replies of type R, by the number of their request.
+type Callbacks[R any] map[uint64]callback[R]
+
+type callback[R any] struct {
 	since time.Time
-	then  func(*runtime.Context, *messages.CommitOutcome)
+	then  func(*runtime.Context, R)
+}
+
+// Add registers the callback of a request.
+func (c Callbacks[R]) Add(ctx *runtime.Context, number uint64, then func(*runtime.Context, R)) {
+	c[number] = callback[R]{since: ctx.Now(), then: then}
+}
+
+// Call removes the callback of a request and calls it. It ignores an unknown number.
+func (c Callbacks[R]) Call(ctx *runtime.Context, number uint64, reply R) {
+	if w, ok := c[number]; ok {
+		delete(c, number)
+		w.then(ctx, reply)
+	}
+}
+
+// Expire removes the callbacks whose reply has not come within Timeout.
+func (c Callbacks[R]) Expire(now time.Time) {
+	maps.DeleteFunc(c, func(_ uint64, w callback[R]) bool { return now.Sub(w.since) > Timeout })
 }
 
 // New makes the proposer of one actor; coordinator is the path of the coordinator on this node.
 func New(coordinator string) Proposer {
-	return Proposer{coordinator: coordinator, waiting: make(map[uint64]waiting)}
+	return Proposer{coordinator: coordinator, waiting: Callbacks[*messages.CommitOutcome]{}}
 }
 
 // Start chooses the first number at random, so that a restarted actor does not take an outcome of its
@@ -40,7 +62,7 @@ func (p *Proposer) Propose(
 	ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome),
 ) uint64 {
 	p.newest++
-	p.waiting[p.newest] = waiting{since: ctx.Now(), then: then}
+	p.waiting.Add(ctx, p.newest, then)
 	cmd.Proposal, cmd.ProposedUnixMs = p.newest, ctx.WallClock().UnixMilli()
 	ctx.Request(ctx.Runtime().Local(p.coordinator), &messages.Commit{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
@@ -51,10 +73,7 @@ func (p *Proposer) Propose(
 // OnOutcomes calls back for each outcome that the coordinator has sent.
 func (p *Proposer) OnOutcomes(ctx *runtime.Context, m *messages.CommitReply) {
 	for _, o := range m.Outcomes {
-		if w, ok := p.waiting[o.Proposal]; ok {
-			delete(p.waiting, o.Proposal)
-			w.then(ctx, o)
-		}
+		p.waiting.Call(ctx, o.Proposal, o)
 	}
 }
 
@@ -62,13 +81,7 @@ func (p *Proposer) OnOutcomes(ctx *runtime.Context, m *messages.CommitReply) {
 func (p *Proposer) Cancel(number uint64) { delete(p.waiting, number) }
 
 // Expire forgets commands whose outcome has not come within Timeout.
-func (p *Proposer) Expire(now time.Time) {
-	for number, w := range p.waiting {
-		if now.Sub(w.since) > Timeout {
-			delete(p.waiting, number)
-		}
-	}
-}
+func (p *Proposer) Expire(now time.Time) { p.waiting.Expire(now) }
 
 // TookEffect reports whether a command took effect, and logs why it was refused.
 func TookEffect(ctx *runtime.Context, what string, o *messages.CommitOutcome) bool {

@@ -1,6 +1,8 @@
 package quotas
 
 import (
+	"cmp"
+	"maps"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -23,26 +25,14 @@ type Quotas struct {
 	propose.Proposer
 	cfg       Config
 	next      uint64 // number of the newest request
-	lookups   map[uint64]pendingLookup
-	described map[uint64]describing
+	lookups   propose.Callbacks[*messages.LookupAnswer]
+	described propose.Callbacks[[]int64]
 	histories map[string]*quota.History // of tenants with a limit
 	verifying []verifying
 	surveyed  time.Time // time of the running survey's last step
 }
 
 type due struct{}
-
-// pendingLookup is a lookup in the catalog and its callback.
-type pendingLookup struct {
-	since time.Time
-	then  func(*runtime.Context, *messages.LookupAnswer)
-}
-
-// describing is a pending DescribeReserved request and its callback.
-type describing struct {
-	since time.Time
-	then  func(*runtime.Context, []int64)
-}
 
 const (
 	// sampleEvery is the shortest time between two samples of usage.
@@ -58,8 +48,8 @@ const (
 // New makes the actor.
 func New(cfg Config) *Quotas {
 	return &Quotas{
-		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, lookups: make(map[uint64]pendingLookup),
-		described: make(map[uint64]describing), histories: make(map[string]*quota.History),
+		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, lookups: make(propose.Callbacks[*messages.LookupAnswer]),
+		described: make(propose.Callbacks[[]int64]), histories: make(map[string]*quota.History),
 	}
 }
 
@@ -75,7 +65,7 @@ func (q *Quotas) Receive(ctx *runtime.Context, msg any) {
 	case *messages.CommitReply:
 		q.OnOutcomes(ctx, m)
 	case *messages.DescribeReservedReply:
-		q.onReserved(ctx, m)
+		q.described.Call(ctx, m.Header.GetRequest(), m.ReservedBytes)
 	case *messages.ListQuotas:
 		q.onList(ctx, m)
 	case *messages.ChangeQuota:
@@ -95,16 +85,8 @@ func (q *Quotas) onDue(ctx *runtime.Context) {
 	ctx.After(sampleEvery, due{})
 	now := ctx.Now()
 	q.Expire(now)
-	for id, p := range q.lookups {
-		if now.Sub(p.since) > propose.Timeout {
-			delete(q.lookups, id)
-		}
-	}
-	for id, d := range q.described {
-		if now.Sub(d.since) > propose.Timeout {
-			delete(q.described, id)
-		}
-	}
+	q.lookups.Expire(now)
+	q.described.Expire(now)
 	q.sample(ctx, "", make(map[string]bool))
 }
 
@@ -128,11 +110,8 @@ func (q *Quotas) sample(ctx *runtime.Context, after string, met map[string]bool)
 			q.sample(ctx, page.Next, met)
 			return
 		}
-		for name := range q.histories {
-			if !met[name] {
-				delete(q.histories, name) // it has no limit any more
-			}
-		}
+		// Forget the tenants that have no limit any more.
+		maps.DeleteFunc(q.histories, func(name string, _ *quota.History) bool { return !met[name] })
 	})
 }
 
@@ -141,28 +120,22 @@ func (q *Quotas) sendLookup(
 	ctx *runtime.Context, item *messages.LookupItem, then func(*runtime.Context, *messages.LookupAnswer),
 ) {
 	q.next++
-	q.lookups[q.next] = pendingLookup{since: ctx.Now(), then: then}
+	q.lookups.Add(ctx, q.next, then)
 	ctx.Request(ctx.Runtime().Local(q.cfg.CatalogPath), &messages.Lookup{
 		Header: &messages.Header{Request: q.next}, Items: []*messages.LookupItem{item},
 	})
 }
 
 func (q *Quotas) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
-	p, ok := q.lookups[m.Header.GetRequest()]
-	if !ok || len(m.Answers) != 1 {
-		return
+	if len(m.Answers) == 1 {
+		q.lookups.Call(ctx, m.Header.GetRequest(), m.Answers[0])
 	}
-	delete(q.lookups, m.Header.GetRequest())
-	p.then(ctx, m.Answers[0])
 }
 
 // onList answers with a page of tenants.
 func (q *Quotas) onList(ctx *runtime.Context, m *messages.ListQuotas) {
 	to, header := ctx.Sender(), messages.ReplyHeader(m.Header)
-	limit := m.Limit
-	if limit == 0 {
-		limit = defaultQuotasPage
-	}
+	limit := cmp.Or(m.Limit, defaultQuotasPage)
 	if m.Tenant != "" {
 		if err := model.CheckTenant(m.Tenant); err != nil {
 			ctx.Reply(&messages.ListQuotasReply{Header: header, Error: messages.FromError(err)})
@@ -206,19 +179,10 @@ func (q *Quotas) list(
 // requestReserved asks the coordinator what is reserved for these tenants.
 func (q *Quotas) requestReserved(ctx *runtime.Context, tenants []string, then func(*runtime.Context, []int64)) {
 	q.next++
-	q.described[q.next] = describing{since: ctx.Now(), then: then}
+	q.described.Add(ctx, q.next, then)
 	ctx.Request(ctx.Runtime().Local(q.cfg.CoordinatorPath), &messages.DescribeReserved{
 		Header: &messages.Header{Request: q.next}, Tenants: tenants,
 	})
-}
-
-func (q *Quotas) onReserved(ctx *runtime.Context, m *messages.DescribeReservedReply) {
-	d, ok := q.described[m.Header.GetRequest()]
-	if !ok {
-		return
-	}
-	delete(q.described, m.Header.GetRequest())
-	d.then(ctx, m.ReservedBytes)
 }
 
 // info returns a tenant's limit, usage, reservations and forecast.

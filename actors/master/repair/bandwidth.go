@@ -56,7 +56,7 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 				wait.Round(time.Second)))
 		return
 	}
-	if active(j) {
+	if j.Active() {
 		r.budgets[m.Job] = own
 	}
 	due := grantDue{to: ctx.Sender(), m: m, key: key}
@@ -76,7 +76,7 @@ func (r *Repair) refuseBandwidth(ctx *runtime.Context, m *messages.AskBandwidth,
 
 func (r *Repair) onGrantDue(ctx *runtime.Context, d grantDue) {
 	delete(r.waiting, d.key)
-	if j := r.job(d.m.Job); active(j) {
+	if j := r.job(d.m.Job); j.Active() {
 		t := r.tallyOf(j)
 		t.moved = append(t.moved, moved{at: ctx.Now(), bytes: d.m.Bytes})
 	}

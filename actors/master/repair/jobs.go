@@ -38,7 +38,7 @@ const (
 // jobID returns the id of the active job with this key, or 0.
 func (r *Repair) jobID(key replication.JobKey) uint64 {
 	for _, j := range r.status.GetJobs() {
-		if keyOf(j) == key && active(j) {
+		if replication.KeyOf(j) == key && j.Active() {
 			return j.Id
 		}
 	}
@@ -54,10 +54,6 @@ func (r *Repair) job(id uint64) *messages.JobRow {
 	return nil
 }
 
-func active(j *messages.JobRow) bool {
-	return j.GetState() == messages.JobState_RUNNING || j.GetState() == messages.JobState_PAUSED
-}
-
 // driveJobs creates the jobs that the plan needs, reports their progress, and ends those that have nothing left to do.
 func (r *Repair) driveJobs(ctx *runtime.Context) {
 	for i := range r.output.Jobs {
@@ -66,13 +62,13 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 			r.createJob(ctx, v.Key, v.Cause, v.RemainingBytes, v.RemainingItems)
 			continue
 		}
-		if j := r.job(v.ID); active(j) {
+		if j := r.job(v.ID); j.Active() {
 			r.tallyOf(j).leaves(v.RemainingBytes, v.RemainingItems)
 			r.reportJob(ctx, j, v.Blockers, v.Quarantined)
 		}
 	}
 	for _, id := range r.output.Done {
-		if j := r.job(id); active(j) {
+		if j := r.job(id); j.Active() {
 			t := r.tallyOf(j)
 			t.leaves(0, 0)
 			r.endJob(ctx, j, nil)
@@ -81,7 +77,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 	r.startRebalance(ctx)
 	r.driveCompaction(ctx)
 	for id := range r.tallies {
-		if !active(r.job(id)) {
+		if !r.job(id).Active() {
 			delete(r.tallies, id)
 			delete(r.budgets, id)
 		}
@@ -98,10 +94,6 @@ func (r *Repair) startRebalance(ctx *runtime.Context) {
 	if wanted, cause := replication.WantsRebalance(r.input(ctx)); wanted {
 		r.createJob(ctx, key, cause, 0, 0)
 	}
-}
-
-func keyOf(j *messages.JobRow) replication.JobKey {
-	return replication.JobKey{Kind: j.GetKind(), Subject: j.GetSubject(), Tier: j.GetTier()}
 }
 
 func (r *Repair) createJob(ctx *runtime.Context, key replication.JobKey, cause string, bytes, items uint64) {
@@ -153,7 +145,7 @@ func (r *Repair) count(key replication.Copy, c *copying) {
 		return
 	}
 	delete(r.copies, key)
-	if j := r.job(c.job); active(j) {
+	if j := r.job(c.job); j.Active() {
 		t := r.tallyOf(j)
 		t.doneBytes += c.bytes
 		t.doneItems++
@@ -165,11 +157,8 @@ func (r *Repair) reportJob(
 	ctx *runtime.Context, j *messages.JobRow, blockers []string, quarantined []*messages.JobQuarantine,
 ) {
 	t := r.tallyOf(j)
-	update := &messages.UpdateJob{
-		Id: j.Id, OwnerGeneration: r.cfg.Generation, OwnerTerm: r.cfg.Term,
-		TotalBytes: t.totalBytes, DoneBytes: t.doneBytes, TotalItems: t.totalItems, DoneItems: t.doneItems,
-		Blockers: firstOf(blockers, 16), Quarantined: firstOf(quarantined, 16),
-	}
+	update := r.progressOf(j, blockers)
+	update.Quarantined = firstOf(quarantined, 16)
 	same := j.TotalBytes == update.TotalBytes && j.DoneBytes == update.DoneBytes && j.TotalItems == update.TotalItems &&
 		j.DoneItems == update.DoneItems &&
 		slices.Equal(j.Blockers, update.Blockers) && len(j.Quarantined) == len(update.Quarantined) &&
@@ -184,19 +173,25 @@ func (r *Repair) reportJob(
 		})
 }
 
+// progressOf returns the command that logs the tally of a job.
+func (r *Repair) progressOf(j *messages.JobRow, blockers []string) *messages.UpdateJob {
+	t := r.tallyOf(j)
+	return &messages.UpdateJob{
+		Id: j.Id, OwnerGeneration: r.cfg.Generation, OwnerTerm: r.cfg.Term, Blockers: firstOf(blockers, 16),
+		TotalBytes: t.totalBytes, DoneBytes: t.doneBytes, TotalItems: t.totalItems, DoneItems: t.doneItems,
+	}
+}
+
 // endJob logs that a job has nothing left to do, with its last figures and what it found.
 func (r *Repair) endJob(ctx *runtime.Context, j *messages.JobRow, found []string) {
-	key := keyOf(j)
+	key := replication.KeyOf(j)
 	if _, busy := r.creating[key]; busy {
 		return
 	}
 	r.creating[key] = ctx.Now()
 	t := r.tallyOf(j)
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: &messages.UpdateJob{
-		Id: j.Id, OwnerGeneration: r.cfg.Generation, OwnerTerm: r.cfg.Term,
-		TotalBytes: t.totalBytes, DoneBytes: t.doneBytes, TotalItems: t.totalItems, DoneItems: t.doneItems,
-		Blockers: firstOf(found, 16),
-	}}}, func(*runtime.Context, *messages.CommitOutcome) {})
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: r.progressOf(j, found)}},
+		func(*runtime.Context, *messages.CommitOutcome) {})
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeJobState{
 		ChangeJobState: &messages.ChangeJobState{Id: j.Id, To: messages.JobState_DONE},
 	}},
@@ -254,7 +249,7 @@ func (t *tally) rate(now time.Time) float64 {
 func (r *Repair) info(now time.Time, j *messages.JobRow) *messages.JobInfo {
 	out := &messages.JobInfo{Row: j}
 	t := r.tallies[j.Id]
-	if t == nil || !active(j) {
+	if t == nil || !j.Active() {
 		return out
 	}
 	out.Moves = firstOf(r.underWay(j.Id), maxPlanShown)

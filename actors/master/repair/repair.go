@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -8,9 +9,11 @@ import (
 
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/replication"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -62,7 +65,6 @@ type copying struct {
 	job   uint64
 	bytes uint64
 	from  string
-	since time.Time
 	sent  time.Time // when the order was last sent
 	check bool      // the order is VerifyCopy, for an already verified copy
 }
@@ -167,10 +169,7 @@ func (r *Repair) onDue(ctx *runtime.Context) {
 
 func (r *Repair) readCatalog(ctx *runtime.Context) {
 	r.lookup++
-	ctx.Request(ctx.Runtime().Local(r.cfg.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: r.lookup},
-		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{}}}},
-	})
+	ctx.Request(ctx.Runtime().Local(r.cfg.CatalogPath), messages.StatusLookup(r.lookup, &messages.ClusterStatus{}))
 }
 
 // onLookup makes a new plan. It waits until this master's start is in the log: before that the catalog may lack entries
@@ -185,7 +184,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	idle := r.status.GetApplied() == s.Applied &&
 		len(r.copies)+len(r.failed)+len(r.verified)+len(r.operatorRequests) == 0 &&
-		!slices.ContainsFunc(s.Jobs, active)
+		!slices.ContainsFunc(s.Jobs, (*messages.JobRow).Active)
 	if idle && ctx.Now().Before(r.idleUntil) {
 		r.sweepCopies(ctx)
 		return // nothing has been logged, and only disks may have changed
@@ -226,21 +225,12 @@ func (r *Repair) forget(now time.Time) {
 		}
 	}
 	r.forgetUnread(now)
-	for key, x := range r.verified {
-		if now.Sub(x.at) > verifiedTicks*r.cfg.ReconcileTick {
-			delete(r.verified, key)
-		}
-	}
-	for volume, since := range r.changing {
-		if now.Sub(since) > decisionTimeout {
-			delete(r.changing, volume)
-		}
-	}
-	for key, since := range r.creating {
-		if now.Sub(since) > decisionTimeout {
-			delete(r.creating, key)
-		}
-	}
+	maps.DeleteFunc(r.verified, func(_ replication.Copy, x verifiedCopy) bool {
+		return now.Sub(x.at) > verifiedTicks*r.cfg.ReconcileTick
+	})
+	oldest := now.Add(-decisionTimeout)
+	maps.DeleteFunc(r.changing, func(_ uint64, since time.Time) bool { return since.Before(oldest) })
+	maps.DeleteFunc(r.creating, func(_ replication.JobKey, since time.Time) bool { return since.Before(oldest) })
 }
 
 // input returns the input of the plan.
@@ -298,18 +288,9 @@ func (r *Repair) remembered(now time.Time) []*messages.JobRow {
 		// An end time in the future comes from a wrong clock.
 		ended := now.Sub(time.UnixMilli(j.EndedUnixMs))
 		return ended > cancelledFor || ended < -cancelledFor ||
-			j.Kind == messages.JobKind_ADAPT && r.tierChanged(j.Tier) > j.EndedUnixMs
+			j.Kind == messages.JobKind_ADAPT &&
+				tier.Row(r.cluster().GetTiers(), model.Tier(j.Tier)).GetChangedUnixMs() > j.EndedUnixMs
 	})
-}
-
-// tierChanged returns when an operator changed a tier; 0: never.
-func (r *Repair) tierChanged(tier uint32) int64 {
-	for _, row := range r.cluster().GetTiers() {
-		if row.Tier == tier {
-			return row.ChangedUnixMs
-		}
-	}
-	return 0
 }
 
 func (r *Repair) cluster() *messages.ClusterRow { return r.status.GetCluster() }

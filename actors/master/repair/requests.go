@@ -9,6 +9,7 @@ import (
 
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
@@ -19,11 +20,7 @@ import (
 
 // operatorRequest is a request of an operator that is answered after the next read of the catalog, so that the answer
 // includes all that was logged before.
-type operatorRequest struct {
-	to    *actor.PID
-	since time.Time
-	then  func(ctx *runtime.Context, to *actor.PID) // is called after that read
-}
+type operatorRequest func(*runtime.Context)
 
 // maxWaitingRequests bounds the requests that wait for one read.
 const maxWaitingRequests = 1000
@@ -35,35 +32,30 @@ const maxPlanShown = 1000
 func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.StartRebalance:
-		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.onStartRebalance(ctx, to, m) })
+		later(r, ctx, m, r.onStartRebalance)
 	case *messages.DrainWorker:
-		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.onDrain(ctx, to, m) })
+		later(r, ctx, m, r.onDrain)
 	case *messages.ListJobs:
-		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.onListJobs(ctx, to, m) })
+		later(r, ctx, m, r.onListJobs)
 	case *messages.ChangeJob:
-		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.onChangeJob(ctx, to, m) })
+		later(r, ctx, m, r.onChangeJob)
 	case *messages.DescribeReplication:
-		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.onDescribeReplication(ctx, to, m) })
+		later(r, ctx, m, r.onDescribeReplication)
 	case *messages.ChangeTier:
-		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.onChangeTier(ctx, to, m) })
+		later(r, ctx, m, r.onChangeTier)
 	case *messages.ChangeSettings:
-		r.later(ctx, func(ctx *runtime.Context, to *actor.PID) {
-			r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetSettings{
-				SetSettings: &messages.SetSettings{
-					Settings: m.Settings, IfVersion: m.IfVersion, AutoRebalanceAsked: m.AutoRebalanceAsked,
-				},
-			}}, func(ctx *runtime.Context, reply *messages.ChangeClusterReply) { ctx.Send(to, reply) })
-		})
+		later(r, ctx, m, r.onChangeSettings)
 	}
 }
 
 // later keeps a request until the catalog has been read. Above maxWaitingRequests it is dropped; the gateway has a time
 // limit of its own.
-func (r *Repair) later(ctx *runtime.Context, then func(*runtime.Context, *actor.PID)) {
+func later[M any](r *Repair, ctx *runtime.Context, m M, handle func(*runtime.Context, *actor.PID, M)) {
 	if len(r.operatorRequests) >= maxWaitingRequests {
 		return
 	}
-	r.operatorRequests = append(r.operatorRequests, operatorRequest{to: ctx.Sender(), since: ctx.Now(), then: then})
+	to := ctx.Sender()
+	r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) { handle(ctx, to, m) })
 	if len(r.operatorRequests) == 1 {
 		r.readCatalog(ctx)
 	}
@@ -72,8 +64,8 @@ func (r *Repair) later(ctx *runtime.Context, then func(*runtime.Context, *actor.
 func (r *Repair) answerRequests(ctx *runtime.Context) {
 	asks := r.operatorRequests
 	r.operatorRequests = nil
-	for _, a := range asks {
-		a.then(ctx, a.to)
+	for _, answer := range asks {
+		answer(ctx)
 	}
 }
 
@@ -86,7 +78,8 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 		r.draft(ctx, to, m.Header, messages.JobKind_REBALANCE, "", m.BytesPerSecond)
 		return
 	}
-	r.logJob(ctx, to, m.Header, messages.JobKind_REBALANCE, m.BytesPerSecond)
+	job := &messages.CreateJob{Kind: messages.JobKind_REBALANCE, BytesPerSecond: m.BytesPerSecond}
+	r.logJob(ctx, to, m.Header, job, nil)
 }
 
 // draft answers a dry run: what a job would do, and how long that takes at its limit.
@@ -149,27 +142,24 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 		}},
 			func(ctx *runtime.Context, o *messages.CommitOutcome) { r.replyJob(ctx, to, m.Header, o, id, nil) })
 	default:
-		warnings := r.lacksWithout(m.Node)
-		create := &messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: m.Node, Cause: "asked for by an operator"}
-		r.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: create}},
-			func(ctx *runtime.Context, o *messages.CommitOutcome) {
-				r.replyJob(ctx, to, m.Header, o, o.Result.GetId(), warnings)
-			})
+		job := &messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: m.Node}
+		r.logJob(ctx, to, m.Header, job, r.lacksWithout(m.Node))
 	}
 }
 
 // startJob starts a job that an operator has asked for, and answers with it.
 func (r *Repair) startJob(ctx *runtime.Context, h *messages.Header, kind messages.JobKind, bytesPerSecond uint64) {
-	r.later(ctx, func(ctx *runtime.Context, to *actor.PID) { r.logJob(ctx, to, h, kind, bytesPerSecond) })
+	later(r, ctx, &messages.CreateJob{Kind: kind, BytesPerSecond: bytesPerSecond},
+		func(ctx *runtime.Context, to *actor.PID, job *messages.CreateJob) { r.logJob(ctx, to, h, job, nil) })
 }
 
 func (r *Repair) logJob(
-	ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, bytesPerSecond uint64,
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, job *messages.CreateJob, warnings []string,
 ) {
-	create := &messages.CreateJob{Kind: kind, Cause: "asked for by an operator", BytesPerSecond: bytesPerSecond}
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: create}},
+	job.Cause = "asked for by an operator"
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: job}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			r.replyJob(ctx, to, h, o, o.Result.GetId(), nil)
+			r.replyJob(ctx, to, h, o, o.Result.GetId(), warnings)
 		})
 }
 
@@ -181,14 +171,13 @@ func (r *Repair) replyJob(
 		ctx.Send(to, &messages.StartJobReply{Header: messages.ReplyHeader(h), Error: messages.FromError(err)})
 		return
 	}
-	r.operatorRequests = append(r.operatorRequests, operatorRequest{to: to, since: ctx.Now(),
-		then: func(ctx *runtime.Context, to *actor.PID) {
-			reply := &messages.StartJobReply{Header: messages.ReplyHeader(h), Warnings: warnings}
-			if j := r.job(id); j != nil {
-				reply.Job = r.info(ctx.Now(), j)
-			}
-			ctx.SendBulk(to, reply)
-		}})
+	r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) {
+		reply := &messages.StartJobReply{Header: messages.ReplyHeader(h), Warnings: warnings}
+		if j := r.job(id); j != nil {
+			reply.Job = r.info(ctx.Now(), j)
+		}
+		ctx.SendBulk(to, reply)
+	})
 	r.readCatalog(ctx)
 }
 
@@ -201,13 +190,10 @@ func (r *Repair) onListJobs(ctx *runtime.Context, to *actor.PID, m *messages.Lis
 	}
 	if m.Id != 0 && len(reply.Jobs) == 0 {
 		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "list jobs",
-			"there is no job %d; the last %d that ended are kept", m.Id, keptJobs))
+			"there is no job %d; the last %d that ended are kept", m.Id, catalog.MaxEndedJobs))
 	}
 	ctx.SendBulk(to, reply)
 }
-
-// keptJobs is cluster/catalog MaxEndedJobs.
-const keptJobs = 64
 
 func (r *Repair) onChangeJob(ctx *runtime.Context, to *actor.PID, m *messages.ChangeJob) {
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeJobState{ChangeJobState: &messages.ChangeJobState{
@@ -219,10 +205,9 @@ func (r *Repair) onChangeJob(ctx *runtime.Context, to *actor.PID, m *messages.Ch
 			})
 			return
 		}
-		r.operatorRequests = append(r.operatorRequests, operatorRequest{to: to, since: ctx.Now(),
-			then: func(ctx *runtime.Context, to *actor.PID) {
-				r.onListJobs(ctx, to, &messages.ListJobs{Header: m.Header, Id: m.Id})
-			}})
+		r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) {
+			r.onListJobs(ctx, to, &messages.ListJobs{Header: m.Header, Id: m.Id})
+		})
 		r.readCatalog(ctx)
 	})
 }

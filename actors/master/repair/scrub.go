@@ -13,12 +13,12 @@ import (
 // driveScrubs advances each active scrub job until all reachable workers have checked their copies.
 func (r *Repair) driveScrubs(ctx *runtime.Context) {
 	for _, j := range r.status.Jobs {
-		if j.Kind == messages.JobKind_SCRUB && active(j) {
+		if j.Kind == messages.JobKind_SCRUB && j.Active() {
 			r.driveScrub(ctx, j)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.scrubs)) {
-		if !active(r.job(id)) {
+		if !r.job(id).Active() {
 			r.endScrubs(ctx, id)
 			delete(r.scrubs, id)
 		}

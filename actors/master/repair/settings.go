@@ -26,13 +26,18 @@ func (r *Repair) changeCluster(
 			ctx.Send(to, reply)
 			return
 		}
-		r.operatorRequests = append(r.operatorRequests, operatorRequest{to: to, since: ctx.Now(),
-			then: func(ctx *runtime.Context, _ *actor.PID) {
-				reply.Cluster, reply.Warnings = r.cluster(), shortage.New(before, r.lacks())
-				then(ctx, reply)
-			}})
+		r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) {
+			reply.Cluster, reply.Warnings = r.cluster(), shortage.New(before, r.lacks())
+			then(ctx, reply)
+		})
 		r.readCatalog(ctx)
 	})
+}
+
+func (r *Repair) onChangeSettings(ctx *runtime.Context, to *actor.PID, m *messages.ChangeSettings) {
+	set := &messages.SetSettings{Settings: m.Settings, IfVersion: m.IfVersion, AutoRebalanceAsked: m.AutoRebalanceAsked}
+	r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetSettings{SetSettings: set}},
+		func(ctx *runtime.Context, reply *messages.ChangeClusterReply) { ctx.Send(to, reply) })
 }
 
 // readsForJob is how many reads of the catalog the reply to ChangeTier waits for the job that adapts the copies.
@@ -59,7 +64,7 @@ func (r *Repair) withJob(
 	since time.Time,
 ) {
 	for _, j := range r.status.Jobs {
-		if keyOf(j) == key && (active(j) || j.Id > after) {
+		if replication.KeyOf(j) == key && (j.Active() || j.Id > after) {
 			reply.Job = max(reply.Job, j.Id)
 		}
 	}
@@ -68,8 +73,7 @@ func (r *Repair) withJob(
 		ctx.Send(to, reply)
 		return
 	}
-	r.operatorRequests = append(r.operatorRequests, operatorRequest{
-		to: to, since: since,
-		then: func(ctx *runtime.Context, to *actor.PID) { r.withJob(ctx, to, key, after, reply, since) },
+	r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) {
+		r.withJob(ctx, to, key, after, reply, since)
 	})
 }

@@ -92,7 +92,7 @@ func (r *Repair) settle(ctx *runtime.Context, row *messages.VolumeRow, s *replic
 	}
 	job := cmp.Or(s.JobID, m.Job) // the step's job, if any, replaces the one that created the copy
 	r.copies[key] = &copying{
-		job: job, bytes: s.Bytes, from: s.From, since: ctx.Now(), sent: ctx.Now(), check: s.Kind == replication.Check,
+		job: job, bytes: s.Bytes, from: s.From, sent: ctx.Now(), check: s.Kind == replication.Check,
 	}
 	r.order(ctx, row, m, r.copies[key])
 }
@@ -252,7 +252,6 @@ func (r *Repair) missing(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 // fail notes that a copy could not be made. It is tried again after a pause that doubles each time. An overloaded
 // worker does not count as a failure.
 func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, err error) {
-	pause := settlePause
 	switch model.CodeOf(err) {
 	case model.CodeOverloaded:
 		return
@@ -266,9 +265,7 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, err error) {
 		r.failed[key] = x
 	}
 	x.times++
-	for range min(x.times-1, 5) {
-		pause = min(2*pause, settlePauseMax)
-	}
+	pause := min(settlePause<<min(x.times-1, 5), settlePauseMax)
 	x.reason, x.until = err.Error(), ctx.Now().Add(pause)
 	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Node, "error", err, "again_in", pause)
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"container/heap"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -159,7 +160,7 @@ func (n *Node) resume() {
 			// Run the parked events first, in their original order.
 			n.world.seq++
 			e.at, e.tie, e.seq = n.world.now, 0, n.world.seq
-			n.world.queue.push(e)
+			heap.Push(&n.world.queue, e)
 		}
 	}
 }

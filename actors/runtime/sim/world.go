@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"container/heap"
 	"io"
 	"math"
 	"math/rand/v2"
@@ -143,11 +144,10 @@ func (w *World) Step() bool { return w.step(math.MaxInt64) }
 // step executes the next event that is due by end. It drops events of dead processes and parks events of paused ones.
 func (w *World) step(end time.Duration) bool {
 	for {
-		e := w.queue.peek()
-		if e == nil || e.at > end {
+		if len(w.queue) == 0 || w.queue[0].at > end {
 			return false
 		}
-		w.queue.remove(e)
+		e := heap.Pop(&w.queue).(*event)
 		if e.proc != nil && e.proc.dead {
 			continue
 		}
@@ -200,14 +200,14 @@ func (w *World) push(p *process, d time.Duration, fn func()) *event {
 	if p != nil {
 		e.tie = w.random.Uint64()
 	}
-	w.queue.push(e)
+	heap.Push(&w.queue, e)
 	return e
 }
 
 func (w *World) cancel(e *event) {
 	e.cancelled = true
 	if e.index != notQueued {
-		w.queue.remove(e)
+		heap.Remove(&w.queue, e.index)
 	}
 }
 

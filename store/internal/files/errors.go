@@ -2,6 +2,7 @@ package files
 
 import (
 	"errors"
+	"fmt"
 	"syscall"
 
 	"tiercel/cluster/model"
@@ -19,6 +20,11 @@ func Error(code model.Code, op, what string, err error) error {
 			"%s: the disk is full; free space in the data directory or add a worker", what)
 	}
 	return Errorf(err, code, op, "%s", what)
+}
+
+// Unavailable is Error with the code unavailable and a formatted message.
+func Unavailable(err error, op, format string, args ...any) error {
+	return Error(model.CodeUnavailable, op, fmt.Sprintf(format, args...), err)
 }
 
 // Errorf is model.Errorf with a cause, err, that is kept out of the message.

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
@@ -31,10 +32,7 @@ func WriteTmp(fsys vfs.FS, tmp string, data []byte) error {
 	if _, err = f.WriteAt(data, 0); err == nil {
 		err = f.Sync()
 	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	if err = cmp.Or(err, f.Close()); err != nil {
 		// Free the space now. If that fails, the next start removes the file.
 		return errors.Join(err, IgnoreMissing(fsys.Remove(tmp)))
 	}
@@ -64,8 +62,5 @@ func IgnoreMissing(err error) error {
 // ListIfExists lists a directory. A missing one is empty.
 func ListIfExists(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := fsys.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return names, err
+	return names, IgnoreMissing(err)
 }

@@ -70,11 +70,8 @@ func (k *Keeper) Reconcile(ctx *runtime.Context) {
 	k.number++
 	clear(k.finished)
 	k.round = &round{number: k.number, since: ctx.Now()}
-	ctx.Request(ctx.Runtime().Local(k.cfg.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: k.number}, Items: []*messages.LookupItem{{Kind: &messages.LookupItem_Status{
-			Status: &messages.ClusterStatus{OpenVolumesOnly: true},
-		}}},
-	})
+	ctx.Request(ctx.Runtime().Local(k.cfg.CatalogPath),
+		messages.StatusLookup(k.number, &messages.ClusterStatus{OpenVolumesOnly: true}))
 }
 
 func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {

@@ -105,13 +105,8 @@ func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
 		Header: k.header(), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation, Start: a.Start,
 		Members: a.Replicas,
 	}
-	m.ReplicaGen = k.replicaGen(a.Volume, node)
+	m.ReplicaGen = k.replicaGens[replicaKey{a.Volume, node}]
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), m)
-}
-
-// replicaGen returns the replica generation of a member, as of the newest round.
-func (k *Keeper) replicaGen(volume uint64, node string) uint64 {
-	return k.replicaGens[replicaKey{volume, node}]
 }
 
 func (k *Keeper) reopen(ctx *runtime.Context, a *rules.Action) {
