@@ -145,6 +145,6 @@ func (c *call) refuse(err error, reason string) error {
 func newRefusedRequests() *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "tiercel_http_refused_requests_total",
-		Help: "Requests refused for who sent them.",
+		Help: "Requests refused by authentication or authorization.",
 	}, []string{"reason"})
 }

@@ -24,7 +24,7 @@ type body struct {
 }
 
 // errBodyClosed is returned to a gateway that reads after Put has returned.
-var errBodyClosed = errors.New("the request of this body is over")
+var errBodyClosed = errors.New("the request of this body has ended")
 
 // openBody returns a reader for a body of size bytes (-1 if chunked), and starts the connection's body timeouts.
 func (c *call) openBody(size int64) *body {

@@ -77,12 +77,12 @@ var malformations = []errorText{
 	{"missing colon", "a header line has no colon"},
 	{"malformed mime header line", "a header has no name, or one with a character that is not allowed"},
 	{"invalid header value", "the value of a header has a control character"},
-	{"forbidden trailer", "the Trailer header names a field that cannot come behind a body"},
+	{"forbidden trailer", "the Trailer header names a field that is not allowed after a body"},
 	{"cannot find http request method", "the request line does not begin with a method; write METHOD TARGET HTTP/1.1"},
 	{"unsupported http request method",
 		"the method has a character that is not allowed; write METHOD TARGET HTTP/1.1 with one space between"},
 	{"in the first line of request", "the request line names no protocol; write METHOD TARGET HTTP/1.1"},
-	{"unsupported http version", "the request line does not end with a protocol that is spoken here; " +
+	{"unsupported http version", "the request line does not end with a supported protocol; " +
 		"write METHOD TARGET HTTP/1.1 with one space between, and %20 for a space in the target"},
 	{"requesturi cannot be empty", "the request line has no target; write METHOD TARGET HTTP/1.1"},
 	{"invalid request uri", "the request target has a control character, or is not one that this method takes"},
@@ -106,8 +106,8 @@ var brokenBodies = []errorText{
 	{"empty hex number", "a chunk does not begin with its size, in hexadecimal"},
 	{"too large hex number", "a chunk's size is too large"},
 	{"chunk size", "a chunk is not as long as it says, or a line of the framing does not end with CR LF"},
-	{"trailer", "a field behind the last chunk may not come there, or has a control character"},
-	{"error when reading response headers", "a line behind the last chunk is no header"},
+	{"trailer", "a field after the last chunk is not allowed there, or has a control character"},
+	{"error when reading response headers", "a line after the last chunk is not a header"},
 }
 
 // brokenBody returns ": " and an explanation of err, or "".

@@ -64,9 +64,9 @@ func TestMalformed_TheCauseIsNamedAndWhatWasSentIsNotRepeated(t *testing.T) {
 		{"a chunk beyond numbers", chunked + "10000000000000003\r\nabc\r\n0\r\n\r\n", "a chunk's size is too large"},
 		{"a chunk that is longer", chunked + "3\r\nabcXX0\r\n\r\n", "a chunk is not as long as it says"},
 		{"a chunk behind a bare LF", chunked + "3;a\nabc\r\n0\r\n\r\n", "does not end with CR LF"},
-		{"a length behind the chunks", chunked + "3\r\nabc\r\n0\r\nContent-Length: 5\r\n\r\n", "may not come there"},
+		{"a length behind the chunks", chunked + "3\r\nabc\r\n0\r\nContent-Length: 5\r\n\r\n", "is not allowed there"},
 		{"nonsense behind the chunks", chunked + "3\r\nabc\r\n0\r\nacme-rw\r\n\r\n",
-			"a line behind the last chunk is no header"},
+			"a line after the last chunk is not a header"},
 		{"nothing but framing", chunked + "3;" + strings.Repeat("a", 4<<20) + "\r\nabc\r\n0\r\n\r\n",
 			"its framing is many times its content"},
 	} {

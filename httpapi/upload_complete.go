@@ -78,7 +78,7 @@ func (m *completion) locate(ctx context.Context, row *messages.FileRow) *message
 
 func (c *call) readCompletion() (*completion, error) {
 	if c.h.checksum != nil || c.h.tier != nil || len(c.h.meta) > 0 {
-		return nil, badHeader("checksums of the file belong into the body; tier and metadata belong to POST /uploads")
+		return nil, badHeader("checksums of the file belong in the body; tier and metadata belong to POST /uploads")
 	}
 	obj, err := c.readObject("path", "size_bytes", "checksum_crc32c", "sha256")
 	if err != nil {

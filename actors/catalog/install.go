@@ -157,7 +157,8 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 		ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.req.Index, ReplacedFrom: from,
 			Error: messages.FromError(
 				model.Errorf(model.CodeStaleEpoch, "install snapshot",
-					"the master's log went on at entry %d without what is committed here, up to entry %d of term %d",
+					"the master's log continues at entry %d without the entries committed here, "+
+						"up to entry %d of term %d",
 					from, c.cat.Applied(), c.term))})
 		return
 	}

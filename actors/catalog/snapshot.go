@@ -32,7 +32,8 @@ type snapshotVerified struct {
 func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 	if c.cat == nil || c.snap != nil || c.cat.Applied() <= c.meta.Index {
 		ctx.Reply(&messages.SnapshotTaken{Error: messages.FromError(
-			model.Errorf(model.CodeUnavailable, "snapshot", "nothing new to take, or one is under way"))})
+			model.Errorf(model.CodeUnavailable, "snapshot",
+				"nothing has changed since the last snapshot, or a snapshot is under way"))})
 		return
 	}
 	conf, err := messages.MarshalDeterministic(c.conf)

@@ -38,7 +38,7 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 		return
 	case id.ClusterID == "" && len(m.greeted) == 0 && len(m.cfg.Join) == 0 && !m.cfg.Discovers:
 		ctx.Runtime().Halt(model.Errorf(model.CodeInvalidArgument, "join",
-			"this node was made to join a cluster and knows no node of it; name one with --join"))
+			"this node must join a cluster and knows no node of it; name one with --join"))
 		return
 	}
 	ctx.After(m.tickEvery(), tick{})
@@ -282,7 +282,7 @@ func (m *Member) checkAdmission(ctx *runtime.Context, g *messages.Greet) error {
 	id, p := m.cfg.Identity(), m.peers[g.Node]
 	switch {
 	case g.Node == "" || g.Address == "":
-		return model.Errorf(model.CodeInvalidArgument, op, "a node must say its id and its address")
+		return model.Errorf(model.CodeInvalidArgument, op, "a node must send its id and its address")
 	case g.Node == string(ctx.Runtime().Node()) && g.Boot != m.cfg.Boot:
 		return model.Errorf(model.CodeConflict, op,
 			"the node id %s is in use at %s: the data directory was copied; start with an empty one", g.Node,

@@ -109,7 +109,7 @@ func (l *Log) nodesWithEntry(ctx *runtime.Context) string {
 		have = away
 	}
 	if len(have) == 0 {
-		return "no voter that is known"
+		return "no known voter"
 	}
 	slices.Sort(have)
 	return strings.Join(have, ", ")

@@ -86,7 +86,8 @@ func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*me
 			live++
 		case old:
 		case p == nil || !p.CaughtUp || !p.RecentlyActive:
-			return model.Errorf(model.CodeConflict, op, "the member %x is not a learner that has caught up", id)
+			return model.Errorf(model.CodeConflict, op,
+				"the node with Raft id %x is not a learner that has caught up", id)
 		}
 	}
 	stay := 0
@@ -125,7 +126,7 @@ func (l *Log) transfer(ctx *runtime.Context, to uint64) error {
 		return model.Errorf(model.CodeConflict, op,
 			"the disk of the node was restored from an older state; it votes again in a moment, under a new Raft id")
 	case !p.GetRecentlyActive():
-		return model.Errorf(model.CodeConflict, op, "the node was not heard for %d ms", p.GetSilentMs())
+		return model.Errorf(model.CodeConflict, op, "the node has been silent for %d ms", p.GetSilentMs())
 	case !p.GetCaughtUp(): // during the transfer Raft takes no proposals until the other voter has all entries
 		return model.Errorf(model.CodeConflict, op, "the node's log is at %d, behind %d", p.GetMatch(), l.committed)
 	}

@@ -168,7 +168,7 @@ func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalS
 	}
 	if segment.ClusterId != cluster || segment.Generation != item.Generation || segment.From != item.From ||
 		segment.To != item.To {
-		return nil, model.Errorf(model.CodeCorrupt, op, "it is not what its name says")
+		return nil, model.Errorf(model.CodeCorrupt, op, "its content does not match its name")
 	}
 	return segment, nil
 }

@@ -45,7 +45,7 @@ func (s *sources) install(opt Options, b *base, report *Report) error {
 // setLogAside moves the log of a directory to quarantine/, with a text that says what happened.
 func (d *source) setLogAside(generation uint64, happened string) (string, error) {
 	return d.dir.SetLogAside(fmt.Sprintf("recovered-%d-%016x", generation, d.node.RaftID), fmt.Sprintf(
-		"%s\nWhat is here are the log and the snapshots of %s as they were; they may hold writes that\n"+
+		"%s\nThis directory holds the log and the snapshots of %s as they were; they may hold writes that\n"+
 			"the cluster does not have. Nothing here is used or deleted.", happened, d.node.NodeID))
 }
 

@@ -77,12 +77,10 @@ func refuseRecovery(logs []intact) error {
 	}
 	return model.Errorf(model.CodeConflict, op,
 		"%s intact, and with that %d of %d voters: too few for a majority. If other voters have their logs, "+
-			"start them together, and the cluster goes on with all that it had. "+
-			"If not, there are two ways. `tiercel takeover --data-dir %s` knows every change that the log there "+
-			"holds, which goes furthest of these, "+
-			"but gives up the other voters with what only their volumes hold. --discard-log recovers: "+
-			"with the volumes of all directories that are named, "+
-			"and of the changes with those that were journaled",
+			"start them together, and the cluster continues with all its data. "+
+			"If not, there are two ways. `tiercel takeover --data-dir %s` keeps every change of that log, "+
+			"the most complete of these, but gives up the other voters and the data that only they hold. "+
+			"--discard-log keeps the volumes of all named directories, but only the changes that were journaled",
 		logsOf(logs), s.Voting, s.Voters, best.name)
 }
 

@@ -107,7 +107,7 @@ func (d *source) gaveUp() string {
 	text := fmt.Sprintf("This node of cluster %s, at generation %d, was made a worker by `tiercel recover --worker`, "+
 		"under a new Raft id.", d.node.ClusterID, d.node.Generation)
 	if d.node.SupersededBy != 0 {
-		text += fmt.Sprintf("\nIt had met generation %d of its cluster, which is there without it.",
+		text += fmt.Sprintf("\nIt had met generation %d of its cluster, which continues without it.",
 			d.node.SupersededBy)
 	}
 	return text

@@ -64,7 +64,7 @@ func openSources(opt Options) (*sources, error) {
 
 func (s *sources) open(d Dir, opt Options) error {
 	if isNew, err := datadir.IsNew(d.FS); err != nil || isNew {
-		return errors.Join(err, model.Errorf(model.CodeNotFound, op, "%s is no data directory of a node", d.Name))
+		return errors.Join(err, model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node", d.Name))
 	}
 	dir, err := datadir.Open(d.FS, opt.Random, false)
 	if err != nil {

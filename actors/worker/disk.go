@@ -46,7 +46,7 @@ func (w *Worker) diskFailed(ctx *runtime.Context, volume uint64, cause string) {
 	d.failures[volume] = now
 	d.since = now
 	if len(d.failures) >= failingVolumes && d.failing == "" {
-		d.failing = fmt.Sprintf("%d volumes met errors of the disk within %v, the last: %s", len(d.failures),
+		d.failing = fmt.Sprintf("%d volumes had disk errors within %v, the last: %s", len(d.failures),
 			failingWithin, cause)
 		ctx.Log().Error("the disk is failing; it accepts no new data", "cause", d.failing)
 	}

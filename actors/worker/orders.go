@@ -30,11 +30,13 @@ func (w *Worker) onOrder(ctx *runtime.Context, o order) {
 	switch {
 	case epoch.Less(w.epoch):
 		w.refuse(ctx, o,
-			model.Errorf(model.CodeStaleEpoch, "obey", "this worker has obeyed epoch %v; %v is over", w.epoch, epoch))
+			model.Errorf(model.CodeStaleEpoch, "accept order",
+				"this worker has accepted epoch %v; %v is outdated", w.epoch, epoch))
 	case epoch == w.epoch && !w.raising:
 		w.execute(ctx, o)
 	case len(w.orders) >= maxOrders:
-		w.refuse(ctx, o, model.Errorf(model.CodeOverloaded, "obey", "%d commands of masters wait", len(w.orders)))
+		w.refuse(ctx, o,
+			model.Errorf(model.CodeOverloaded, "accept order", "%d commands of masters wait", len(w.orders)))
 	default:
 		w.orders = append(w.orders, o)
 		w.raise(ctx, epoch)

@@ -107,7 +107,8 @@ func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 		s.startsCopy, s.why = true, m.why
 	case m.discarded && s.round >= len(s.req.Sources):
 		w.endSettle(ctx, s, &settled{req: s.req, err: model.Errorf(model.CodeCorrupt, "settle volume",
-			"what %s have of volume %d is not what was sealed; check their copies", strings.Join(s.req.Sources, ", "),
+			"the data that %s sent of volume %d is not what was sealed; check their copies",
+			strings.Join(s.req.Sources, ", "),
 			s.req.Volume)})
 		return
 	case m.discarded:

@@ -22,7 +22,7 @@ var lines = []line{
 	}},
 	{"a heartbeat at the master, allocations", func(r Result) string { return perTurn(r.Allocs) }},
 	{"baseline: allocations", func(r Result) string { return perTurn(r.Baselines) }},
-	{"all of membership, judging included, CPU per worker and interval", func(r Result) string {
+	{"all of membership, health checks included, CPU per worker and interval", func(r Result) string {
 		return ns(r.Membership)
 	}},
 	{"coordinator, CPU per worker and interval", func(r Result) string { return ns(r.Coordinator) }},
@@ -39,8 +39,8 @@ var lines = []line{
 	{"degraded after (intervals since the last heartbeat)", func(r Result) string { return r.Detected[0].String() }},
 	{"unreachable after", func(r Result) string { return r.Detected[1].String() }},
 	{"decommissioned after", func(r Result) string { return r.Detected[2].String() }},
-	{"transitions of workers that lived", func(r Result) string { return fmt.Sprint(r.False) }},
-	{"messages of the master too large to travel", func(r Result) string { return fmt.Sprint(r.Oversize) }},
+	{"state changes of live workers", func(r Result) string { return fmt.Sprint(r.False) }},
+	{"messages of the master above the size limit", func(r Result) string { return fmt.Sprint(r.Oversize) }},
 	{"the run took", func(r Result) string { return r.Took.Round(time.Second).String() }},
 }
 

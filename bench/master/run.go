@@ -49,7 +49,7 @@ type Result struct {
 	MembershipBytes, CoordinatorBytes, NodeBytes int64
 
 	Detected [3]span // degraded, unreachable, decommissioned
-	False    int     // transitions of workers that lived
+	False    int     // state changes of live workers
 	Oversize uint64  // messages of the master that were too large to travel
 	Took     time.Duration
 }
@@ -148,7 +148,7 @@ func (c *cluster) join(r *Result, o Options) error {
 	}
 	in := func() bool { return c.swarm.accepted == o.Workers }
 	if !c.world.RunUntil(in, 30*time.Minute) {
-		return fmt.Errorf("%d of %d workers were taken in within 30 virtual minutes", c.swarm.accepted, o.Workers)
+		return fmt.Errorf("%d of %d workers were admitted within 30 virtual minutes", c.swarm.accepted, o.Workers)
 	}
 	r.JoinTook = c.world.Elapsed() - from
 	r.JoinMembership = each(c.meter.actor(membershipPath), o.Workers)

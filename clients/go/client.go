@@ -65,7 +65,7 @@ type Client struct {
 	words     *strings.Replacer
 	http      *http.Client
 	connected atomic.Bool  // a server has accepted a connection, so the address is right
-	needed    atomic.Int64 // the patience that the last successful call needed; the next one begins with it
+	needed    atomic.Int64 // the timeout that the last successful call needed; the next one begins with it
 }
 
 // New checks the options and makes a client; it does not connect. The error is

@@ -147,7 +147,7 @@ func (c *Client) contextFailure(op string, cause error) *failure {
 	switch {
 	case errors.Is(cause, errStalled), errors.Is(cause, context.DeadlineExceeded):
 		return &failure{again: true, ambiguous: true,
-			err: c.errorf(model.CodeDeadlineExceeded, op, "the server did not go on in time; see Options.Timeout")}
+			err: c.errorf(model.CodeDeadlineExceeded, op, "the server made no progress in time; see Options.Timeout")}
 	default:
 		return &failure{ambiguous: true, err: model.Errorf(model.CodeOutcomeUnknown, op, "interrupted")}
 	}

@@ -99,7 +99,7 @@ func (c *Client) classifyOutcome(
 		switch item := outcomes[i]; {
 		case item == nil || item.Error == nil && item.Receipt == nil:
 			rest, last = append(rest, i), model.Errorf(model.CodeInternal, k.op,
-				"the server did not say what became of %s", f.path)
+				"the server reported no outcome for %s", f.path)
 		case item.Error != nil:
 			err := &model.Error{
 				Op: k.op, Code: model.Code(item.Error.Code), Message: c.words.Replace(item.Error.Message),

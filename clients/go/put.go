@@ -257,8 +257,8 @@ func (s *sending) compare(op string, r api.Receipt) error {
 		return model.Errorf(model.CodeCorrupt, op,
 			"%d bytes were sent, but the receipt says %d", s.total.Load(), r.SizeBytes)
 	case r.ChecksumCRC32C != want:
-		return model.Errorf(model.CodeCorrupt, op, "the receipt's checksum %q is not that of what was sent, %q; "+
-			"what is stored is damaged: put the file again", r.ChecksumCRC32C, want)
+		return model.Errorf(model.CodeCorrupt, op, "the receipt has the checksum %q, but the sent content has %q; "+
+			"the stored file is damaged: put the file again", r.ChecksumCRC32C, want)
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func TestPut_DoesNotRetryARefusal(t *testing.T) {
 
 func TestUploadFile_RefusesAFileWithoutATrueSize(t *testing.T) {
 	c := newClient(t, clienttest.New(t), time.Minute)
-	for name, want := range map[string]string{os.DevNull: "no regular file", "/proc/version": "longer than"} {
+	for name, want := range map[string]string{os.DevNull: "not a regular file", "/proc/version": "longer than"} {
 		if f, err := os.Open(name); err == nil { // not every system has /proc
 			_, err = c.UploadFile(t.Context(), "/a", f, PutOptions{})
 			assert.ErrorContains(t, err, want)

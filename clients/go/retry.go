@@ -17,7 +17,7 @@ const (
 
 var errStalled = errors.New("no byte moved in time")
 
-// An attempt is one try of a call, which may stand still for patience. progress is true if it did work that the next
+// An attempt is one try of a call, which may stand still for timeout. progress is true if it did work that the next
 // one need not repeat.
 type attempt func(timeout time.Duration) (progress bool, err error)
 

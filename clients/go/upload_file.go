@@ -45,7 +45,7 @@ func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutO
 	}
 	if !before.Mode().IsRegular() {
 		return api.Receipt{}, model.Errorf(model.CodeInvalidArgument, "put "+path,
-			"%s is no regular file, so its upload cannot resume; store it with Put", f.Name())
+			"%s is not a regular file, so its upload cannot resume; store it with Put", f.Name())
 	}
 	if n, _ := f.ReadAt(make([]byte, 1), before.Size()); n > 0 {
 		return api.Receipt{}, fmt.Errorf("%s is longer than its reported size, so it was not stored", f.Name())

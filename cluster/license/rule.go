@@ -191,7 +191,7 @@ func Sentence(facts map[string]string) string {
 	case facts[factLimit] != "":
 		has = "the level " + has + " allows more"
 		if facts["level"] == facts["current_level"] {
-			has = "the limit is that licence's own"
+			has = "that licence sets its own limit"
 		}
 		return fmt.Sprintf("%s: %s allows %s, and the cluster has %s; %s. Install a licence on a node of the cluster "+
 			"with `tiercel license install`, then start this node again; "+
@@ -199,8 +199,8 @@ func Sentence(facts map[string]string) string {
 			title, current, counted(facts[factLimit], "data worker"), facts[factPresent], has)
 	case facts[factDC] != "":
 		return fmt.Sprintf("the node is in datacenter %s and the cluster in %s, and %s is not part of %s; "+
-			"the level %s has it. If --dc of this node is wrong start it with the right one; "+
-			"if that of the cluster is, start each of its workers with the right one. %s",
+			"the level %s has it. If this node's --dc is wrong, restart it with the right one; "+
+			"if the cluster's is wrong, restart all its workers with the right one. %s",
 			facts[factDC], facts[factOtherDC], title, current, has, toDo)
 	case facts[factSetting] != "":
 		return fmt.Sprintf(

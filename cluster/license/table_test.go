@@ -100,7 +100,7 @@ func TestDenial_NamesTheFeatureAndTheLowestLevelThatHasIt(t *testing.T) {
 		{granted(Professional).DenyWorker(7), DataWorkers, Enterprise, Professional,
 			"the level enterprise allows more"},
 		{Of(&messages.LicenseRow{Id: "l-2", Level: "enterprise", MaxWorkers: 3}).DenyWorker(3), DataWorkers, Enterprise,
-			Enterprise, "allows 3 data workers, and the cluster has 3; the limit is that licence's own"},
+			Enterprise, "allows 3 data workers, and the cluster has 3; that licence sets its own limit"},
 		{granted(Professional).DenyDC("b", []string{"a"}), CrossDC, Enterprise, Professional,
 			"the node is in datacenter b and the cluster in a"},
 		{granted(Standard).DenyDC("b", []string{"c", "b", "", "a", "c"}), CrossDC, Enterprise, Standard,

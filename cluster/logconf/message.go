@@ -29,16 +29,16 @@ const maxIndex, MaxTerm = 1 << 62, 1 << 62
 func Refusal(m *raftpb.Message, self, last uint64) string {
 	switch from := m.GetFrom(); {
 	case from == 0 || from == self || raft.IsLocalMsgTarget(from):
-		return "it is from no other member"
+		return "its sender is not another voter or learner"
 	case m.Type == nil || !peerMessageTypes[m.GetType()]:
-		return fmt.Sprintf("members do not send each other %s", m.GetType())
+		return fmt.Sprintf("voters and learners do not send each other %s", m.GetType())
 	case m.GetTerm() == 0 && m.GetType() != raftpb.MessageType_MsgReadIndex &&
 		m.GetType() != raftpb.MessageType_MsgReadIndexResp:
 		return "it has no term"
 	case m.GetTerm() > MaxTerm:
 		return fmt.Sprintf("its term is %d, which no election can have reached", m.GetTerm())
 	case m.GetTerm() != 0 && m.GetType() == raftpb.MessageType_MsgReadIndex:
-		return "it has a term, and Raft passes such a question on only without" // Raft would panic
+		return "it has a term, but Raft forwards such a request without one" // Raft would panic
 	}
 	switch m.GetType() {
 	case raftpb.MessageType_MsgHeartbeat:
@@ -77,7 +77,7 @@ func refuseSnapshot(meta *raftpb.SnapshotMetadata) string {
 	case meta.GetIndex() == 0 || len(conf.GetVoters()) == 0:
 		return "its snapshot has no index or no voters"
 	case meta.GetIndex() > maxIndex:
-		return fmt.Sprintf("its snapshot ends at %d, where no log can be", meta.GetIndex())
+		return fmt.Sprintf("its snapshot ends at %d, which no log can have reached", meta.GetIndex())
 	}
 	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: meta.GetIndex()}
 	cfg, progress, err := confchange.Restore(changer, conf)
@@ -86,7 +86,7 @@ func refuseSnapshot(meta *raftpb.SnapshotMetadata) string {
 		err = conf.Equivalent(changer.Tracker.ConfState())
 	}
 	if err != nil {
-		return fmt.Sprintf("its snapshot has voters that cannot be: %v", err)
+		return fmt.Sprintf("its snapshot has invalid voters: %v", err)
 	}
 	return ""
 }

@@ -35,12 +35,13 @@ func TestRefusal_KeepsFromRaftWhatItWouldBreakOn(t *testing.T) {
 		m    *raftpb.Message
 		why  string // empty: taken
 	}{
-		{"nothing", &raftpb.Message{}, "no other member"},
-		{"of itself", message(app, func(m *raftpb.Message) { m.From = proto.Uint64(1) }), "no other member"},
+		{"nothing", &raftpb.Message{}, "not another voter or learner"},
+		{"of itself", message(app, func(m *raftpb.Message) { m.From = proto.Uint64(1) }),
+			"not another voter or learner"},
 		{"as its own disk would say",
 			message(raftpb.MessageType_MsgStorageAppendResp, func(m *raftpb.Message) {
 				m.From = proto.Uint64(raft.LocalAppendThread)
-			}), "no other member"},
+			}), "not another voter or learner"},
 		{"without a kind", message(app, func(m *raftpb.Message) { m.Type = nil }), "do not send"},
 		{"an unknown kind", message(99, nil), "do not send"},
 		{"a proposal", message(raftpb.MessageType_MsgProp, nil), "do not send each other MsgProp"},
@@ -69,17 +70,17 @@ func TestRefusal_KeepsFromRaftWhatItWouldBreakOn(t *testing.T) {
 			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 				Index: proto.Uint64(math.MaxUint64), ConfState: &raftpb.ConfState{Voters: []uint64{1}},
 			}}
-		}), "where no log can be"},
+		}), "which no log can have reached"},
 		{"a snapshot of a voter twice", message(snap, func(m *raftpb.Message) {
 			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1, 1}},
 			}}
-		}), "voters that cannot be"},
+		}), "invalid voters"},
 		{"a snapshot of nobody", message(snap, func(m *raftpb.Message) {
 			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{0}},
 			}}
-		}), "voters that cannot be"},
+		}), "invalid voters"},
 		{"a snapshot", message(snap, func(m *raftpb.Message) {
 			m.Snapshot = &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 				Index: proto.Uint64(3), ConfState: &raftpb.ConfState{Voters: []uint64{1}},

@@ -215,7 +215,7 @@ func Pick(req Request, workers []Worker, by Weights) (members []string, judged [
 		members = choose(req, members, judged, byNode, d)
 	}
 	return members, mark(judged, members, byNode, d,
-		"a copy in another rack or datacenter, or of similar scores the worker with fewer open volumes, comes first")
+		"another rack or datacenter comes first, and among similar scores the worker with fewer open volumes")
 }
 
 // Explain judges every worker for a write that goes to an open volume on members. Volumes

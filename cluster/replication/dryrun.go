@@ -24,7 +24,7 @@ func DryRun(in Input, kind messages.JobKind, subject string) (moves []Move, byte
 		}
 	case messages.JobKind_REBALANCE:
 	default:
-		return nil, 0, []string{"only a drain or a rebalance can be tried"}
+		return nil, 0, []string{"only a drain or a rebalance has a dry run"}
 	}
 	out := plan(in, maxDryMoves)
 	for _, s := range out.Steps {

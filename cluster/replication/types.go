@@ -109,8 +109,8 @@ type TierDebt struct {
 	Open, Sealed, Retiring int    // volumes
 	Degraded               int    // volumes with fewer good copies than wanted
 	DebtBytes              uint64 // of the missing copies
-	Stranded               int    // volumes, see Standing
-	Lost                   int    // volumes, see Standing
+	Stranded               int    // volumes, see Availability
+	Lost                   int    // volumes, see Availability
 }
 
 // Move is a copy that is being made, or would be made.

@@ -56,7 +56,7 @@ func declared() (out []Setting) {
 		case protoreflect.BoolKind:
 			s.Kind, s.Default = Flag, initially[bool](d)
 		default:
-			panic(fmt.Sprintf("setting %s is declared with a type that no kind has", d.Key))
+			panic(fmt.Sprintf("setting %s is declared with an unsupported type", d.Key))
 		}
 		out = append(out, s)
 	}

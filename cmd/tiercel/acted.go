@@ -56,7 +56,7 @@ func (a *app) actedOn(r *recovery.Report, verb string, failed error) {
 			said = append(said, "fork "+r.Fork)
 		}
 		if d.Aside != "" {
-			said = append(said, "its old log lies in "+d.Aside)
+			said = append(said, "its old log is in "+d.Aside)
 		}
 		a.acted(d.Name, d.Node, verb, strings.Join(said, "; "), failed)
 	}

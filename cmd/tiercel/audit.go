@@ -107,7 +107,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 		at, err = now.Add(-d), nil
 	}
 	if err != nil {
-		return at, fmt.Errorf("%w, nor how long ago, such as 90m, 1h or 7d", err)
+		return at, fmt.Errorf("%w, nor a duration before now, such as 90m, 1h or 7d", err)
 	}
 	return at, nil
 }

@@ -66,7 +66,8 @@ func TestAudit_ShowsTheNewestLinesLastAndWhatIsWrongWithTheLog(t *testing.T) {
 		strings.Count(c.must("audit", filepath.Join(dir, "audit", "refused.log"), "--outcome", "unauthenticated"),
 			"\n"))
 	for line, want := range map[string]string{
-		"--since soon": "nor how long ago", "--since -1h": "nor how long ago", "--limit -1": "must not be negative",
+		"--since soon": "nor a duration before now", "--since -1h": "nor a duration before now",
+		"--limit -1":   "must not be negative",
 		"--output xml": "neither table nor json",
 	} {
 		o := c.run(append([]string{"audit", "--data-dir", dir}, strings.Fields(line)...)...)

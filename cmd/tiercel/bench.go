@@ -162,7 +162,7 @@ func (f *benchFlags) options(c *command) (load.Options, error) {
 func (f *benchFlags) directory() (string, error) {
 	random := make([]byte, 4)
 	if _, err := rand.Read(random); err != nil {
-		return "", fmt.Errorf("cannot draw a name for the files' directory: %w", err)
+		return "", fmt.Errorf("cannot generate a name for the files' directory: %w", err)
 	}
 	dir := strings.TrimSuffix(f.prefix, "/") + "/" + time.Now().UTC().Format("20060102-150405") +
 		"-" + hex.EncodeToString(random) + "/"

@@ -109,7 +109,7 @@ func durabilityLine(d load.Durability) string {
 	case d.LimitedBy == "license":
 		line += "; more are not licensed"
 	case d.CopiesDurable < d.CopiesWanted:
-		line += "; the others were not, or are not there"
+		line += "; the others were not durable yet, or do not exist"
 	}
 	if d.TierAsked != d.TierAchieved {
 		line += fmt.Sprintf(" (tier %d was asked for)", d.TierAsked)

@@ -45,8 +45,8 @@ func TestBench_MeasuresEveryWorkloadAndLeavesNothing(t *testing.T) {
 	for _, w := range []string{"put", "get", "mixed", "delete"} {
 		assert.Regexp(t, `(?m)^`+w+` [0-9.]+ 30 0 0 `, out)
 	}
-	assert.Regexp(t, `(?m)^put: 30 writes in tier 1: 1 of 2 copies durable when acknowledged; the others were not, `+
-		`or are not there$`, out)
+	assert.Regexp(t, `(?m)^put: 30 writes in tier 1: 1 of 2 copies durable when acknowledged; the others were not `+
+		`durable yet, or do not exist$`, out)
 	assert.Contains(t, out, "get: all 30 reads verified against the checksum of what was written")
 	assert.Regexp(t, `(?m)^tiercel: removing /tmp/bench/[0-9]{8}-[0-9]{6}-[0-9a-f]{8}/$`, o.stderr)
 	assert.Equal(t, map[string]string{"/tmp/bench/mine": "x"}, c.server.Files(), "what was there is left alone")
@@ -135,9 +135,9 @@ func TestBench_WhereNobodyAnswersNothingIsMeasured(t *testing.T) {
 
 func TestBench_AfterCtrlCItReportsAndCleansUp(t *testing.T) {
 	for output, said := range map[string]string{
-		"table": "tiercel: interrupted; what was measured until then is reported\n",
+		"table": "tiercel: interrupted; the results so far are reported\n",
 		"json": `{"error":{"code":"outcome_unknown","message":"interrupted; ` +
-			`what was measured until then is reported"}}` + "\n",
+			`the results so far are reported"}}` + "\n",
 	} {
 		c := newCLI(t)
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -185,7 +185,8 @@ func TestDurabilityLine_SaysWhatAWriteWasWorth(t *testing.T) {
 		"7 writes in tier 1: 3 of 3 copies durable when acknowledged": {
 			TierAsked: 1, TierAchieved: 1, CopiesWanted: 3, CopiesDurable: 3, Writes: 7,
 		},
-		"7 writes in tier 2: 1 of 2 copies durable when acknowledged; the others were not, or are not there": {
+		"7 writes in tier 2: 1 of 2 copies durable when acknowledged; the others were not durable yet, " +
+			"or do not exist": {
 			TierAsked: 2, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 1, Writes: 7,
 		},
 		"7 writes in tier 1: 1 of 3 copies durable when acknowledged; more are not licensed": {

@@ -86,7 +86,7 @@ within seconds, without a restart.`,
 	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
 	flags.StringVar(&names, "names", "localhost,127.0.0.1,::1", "`HOST,…` by which the node is reached, without ports")
 	flags.IntVar(&r.Days, "days", certs.NodeDays,
-		fmt.Sprintf("valid for so many days, `N` up to %d", certs.MaxNodeDays))
+		fmt.Sprintf("valid for `N` days, at most %d", certs.MaxNodeDays))
 	flags.BoolVar(&r.Replace, "replace", false, "renew an existing certificate")
 	addOutput(flags, &output)
 	return cmd
@@ -111,7 +111,7 @@ what it may do. The certificate is not valid between nodes.`,
 	flags := cmd.Flags()
 	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
 	flags.IntVar(&r.Days, "days", certs.NodeDays,
-		fmt.Sprintf("valid for so many days, `N` up to %d", certs.MaxNodeDays))
+		fmt.Sprintf("valid for `N` days, at most %d", certs.MaxNodeDays))
 	flags.BoolVar(&r.Replace, "replace", false, "renew an existing certificate")
 	addOutput(flags, &output)
 	return cmd

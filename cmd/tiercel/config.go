@@ -163,7 +163,7 @@ func humanValue(key string, value any) string {
 	switch {
 	case !isNumber || err != nil:
 	case isRate(key) && bytes == 0 && strings.HasPrefix(key, "scrub"):
-		return "0 (no scrub by itself)"
+		return "0 (no automatic scrub)"
 	case isRate(key) && bytes == 0:
 		return "0 (no limit)"
 	case isRate(key):

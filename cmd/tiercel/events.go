@@ -32,7 +32,7 @@ With --output json it prints a line for each event.`,
 	}, v.run)
 	flags := cmd.Flags()
 	flags.BoolVarP(&v.follow, "follow", "f", false, "go on, and show new events as they happen")
-	flags.IntVarP(&v.limit, "limit", "n", 50, "show at most `N` events; --follow begins with as many")
+	flags.IntVarP(&v.limit, "limit", "n", 50, "show at most `N` events; with --follow, the number shown at the start")
 	flags.Uint64Var(&v.after, "after", 0, "show the events after this `ID` instead of the newest; 0: from the oldest")
 	return cmd
 }

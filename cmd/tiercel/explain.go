@@ -99,8 +99,8 @@ func (e *explanation) printWorkers(out io.Writer) error {
 			fmt.Fprintf(out, "a write goes to %s\n", strings.Join(e.Choice, ", "))
 		}
 		_, err := fmt.Fprintln(out,
-			"the scores of the workers and the open volumes are not shown: how full and how busy they are\n"+
-				"is the sum over all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one")
+			"the scores of the workers and the open volumes are not shown: they would reveal\n"+
+				"the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one")
 		return err
 	}
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

@@ -83,7 +83,7 @@ func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
 		{"frobnicate --output json", clienttest.Fault{}, exitUsage,
 			failureOf("invalid_argument", `unknown command "frobnicate"`)},
 		{"fsck -o json --data-dir " + t.TempDir(), clienttest.Fault{}, exitFailed,
-			failureOf("", "this is no data directory")},
+			failureOf("", "this is not the data directory")},
 	} {
 		refused = k.fault
 		o := c.run(strings.Fields(k.line)...)

@@ -97,9 +97,9 @@ func withCatalog(r *fsck.Report) bool { return r.HoldsLog && (r.Incomplete == ""
 func fsckFiles(r *fsck.Report) string {
 	switch {
 	case !withCatalog(r) && r.Quick:
-		return "not looked at one by one; the records of the volumes were not read (--quick)"
+		return "not checked individually; the records of the volumes were not read (--quick)"
 	case !withCatalog(r):
-		return "not looked at one by one; every record of the volumes was read"
+		return "not checked individually; every record of the volumes was read"
 	}
 	read := "all of it read"
 	if r.Quick {

@@ -19,7 +19,7 @@ func (a *app) jobsCommand() *command {
 	)
 	cmd := a.clientVerb(&command{
 		Use:   "jobs [ID]",
-		Short: "Show what the cluster does in the background, and steer it",
+		Short: "Show and control the cluster's background jobs",
 		Long: `Lists the active jobs, and ended jobs that had to skip items. --all, --kind or --state adds
 recently finished jobs. With an ID it shows that job, its blockers, its skipped items and
 the moves under way.
@@ -67,9 +67,9 @@ exit status is 1 when one was cancelled or had to leave something out.`,
 	cmd.Flags().StringVar(&state, "state", "",
 		"only in this `STATE`: "+strings.Join(wordsOf(messages.JobState_name), ", "))
 	cmd.AddCommand(
-		a.changeJobCommand("pause", "Let a job rest; 'jobs resume' lets it go on"),
-		a.changeJobCommand("resume", "Let a paused job go on"),
-		a.changeJobCommand("cancel", "End a job; what it has done stays done"),
+		a.changeJobCommand("pause", "Pause a job until 'jobs resume'"),
+		a.changeJobCommand("resume", "Resume a paused job"),
+		a.changeJobCommand("cancel", "Cancel a job; its finished work is kept"),
 	)
 	return cmd
 }

@@ -70,7 +70,7 @@ func (a *app) startCommand(
 		cmd.Flags().BoolVar(dryRun, "dry-run", false, "only say what would move")
 	}
 	cmd.Flags().StringVar(&limit, "limit", "",
-		"at most this `RATE`, such as 50MiB/s, below the cluster's own limit; a job that runs already gets it")
+		"at most this `RATE`, such as 50MiB/s, below the cluster's own limit; also applies to a running job")
 	return cmd
 }
 

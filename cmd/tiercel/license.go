@@ -30,7 +30,7 @@ without one takes development licences, which anybody can issue, and no others; 
 every level can be tried:
 
 ` + license.Markdown() + `
-When a licence ends the cluster works at the level free. What is there stays: reads,
+When a licence ends the cluster works at the level free. Existing data stays: reads,
 deletes, repair, drain and all workers go on.`,
 		Example: `  tiercel license issue --level professional > license.txt
   tiercel license verify license.txt

@@ -23,7 +23,7 @@ func (a *app) lsCommand() *command {
 		Use:   "ls [PATH]",
 		Short: "List files",
 		Long: `Lists the file PATH and what is in the directory PATH, in byte order; without
-PATH what is in the root. Directories, which exist by the files below them, end
+PATH what is in the root. Directories, which exist only while they hold files, end
 in /. A PATH that ends in * lists what begins with the rest.
 
 With --output json there is one object on each line: {"path":…,"size_bytes":…}

@@ -267,7 +267,7 @@ func TestFsck_RefusesWhatIsNoDataDirectory(t *testing.T) {
 	c := newCLI(t)
 	o := c.run("fsck", "--data-dir", t.TempDir())
 	assert.Equal(t, exitFailed, o.status)
-	assert.Contains(t, o.stderr, "this is no data directory")
+	assert.Contains(t, o.stderr, "this is not the data directory")
 }
 
 func TestSignals_TheFirstStopsAndALaterOneForces(t *testing.T) {

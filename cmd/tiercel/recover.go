@@ -75,7 +75,7 @@ func (a *app) recoverCommand() *command {
 	)
 	cmd := &command{
 		Use:   "recover --data-dir DIR [--data-dir DIR…] [--yes]",
-		Short: "Make the catalog again when all voters lost their logs, or let one node back in",
+		Short: "Rebuild the catalog when all voters lost their logs, or let one node rejoin",
 		Long:  recoverHelp,
 		Example: `  tiercel recover --data-dir /srv/a --data-dir /mnt/b --data-dir /mnt/c
   tiercel recover --data-dir /srv/a --data-dir /mnt/b --data-dir /mnt/c --yes
@@ -135,7 +135,7 @@ func (a *app) recoverCommand() *command {
 		"take the limit of this `TENANT` away, so that its found content fits; may be given several times")
 	flags.BoolVar(&leaveOut, "leave-out", false, "recover although content that was found would not be kept")
 	flags.BoolVar(&discard, "discard-log", false, "set a log aside although it can be read to its end")
-	flags.BoolVar(&yes, "yes", false, "do it: every node of the cluster is stopped")
+	flags.BoolVar(&yes, "yes", false, "confirm that every node of the cluster is stopped, and recover")
 	addOutput(flags, &output)
 	return cmd
 }
@@ -166,7 +166,8 @@ func recoverModes(worker bool, export string, yes bool, imports []string, catalo
 	switch {
 	case export != "" && (worker || yes || len(imports) > 0 || catalog != ""):
 		return usagef(
-			"--export only writes what is here to a file; it goes without --yes, --worker, --import and --catalog")
+			"--export only writes what is here to a file; it cannot be used with --yes, --worker, " +
+				"--import or --catalog")
 	case worker && (catalog != "" || len(imports) > 0):
 		return usagef(
 			"--worker needs no --catalog and no --import: the catalog is where the cluster was recovered")

@@ -30,7 +30,7 @@ func (a *app) reportRecovery(r *recovery.Report, output string, well bool, steps
 		}
 		row("directory", "%s: node %s with %s, %s", d.Name, d.Node, counted(d.Volumes, "volume"), what)
 		if d.Aside != "" {
-			row("", "its old log lies in %s", d.Aside)
+			row("", "its old log is in %s", d.Aside)
 		}
 	}
 	for _, note := range r.Notes {
@@ -73,7 +73,7 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 		if !r.Backup {
 			row("", "name their directories, too, if they still exist: with the logs of a majority of the voters "+
 				"there is nothing to recover,")
-			row("", "and what was changed since the journal ends would not be given up")
+			row("", "and the changes after the end of the journal would be kept")
 		}
 	}
 	for _, f := range r.Found[:min(shownFound, len(r.Found))] {
@@ -83,7 +83,7 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 		row("lost+found", "and %d more; --output json has all of them", more)
 	}
 	if r.Identical > 0 {
-		row("identical", "%s not put there: the same content lies at the path, in a put that was repeated",
+		row("identical", "%s not put there: a repeated put stored the same content at the path",
 			counted(int(r.Identical), "record"))
 	}
 	for _, f := range r.NotFound {
@@ -125,8 +125,8 @@ const shownFound = 20
 
 // neverAgain is the last step wherever workers of the catalog may be gone.
 const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers remove WORKER'. " +
-	"While it is away, what only it\n" +
-	"holds answers 503 and comes back with it; with --force that is lost. New, empty nodes may join at any time"
+	"Until it returns, files that only it\n" +
+	"holds answer 503; with --force they are lost. New, empty nodes may join at any time"
 
 // recoverSteps returns the instructions for starting the nodes after a recovery.
 func recoverSteps(r *recovery.Report) []string {
@@ -153,8 +153,7 @@ func recoverSteps(r *recovery.Report) []string {
 // workerSteps returns the instructions for nodes that join a running or already recovered cluster.
 func workerSteps(r *recovery.Report) []string {
 	return []string{
-		"see that the first node of the recovered or restored cluster runs, or the cluster that goes on without " +
-			"this one",
+		"make sure that the cluster runs; after a recovery or restore, that means its first node",
 		fmt.Sprintf("start %s with --join HOST:PORT, the rpc address of a node there", dirNames(r.Dirs)),
 	}
 }

@@ -25,7 +25,7 @@ func TestRecover_ADirectoryThatIsNoneIsSaidForTheVerbThatWasCalled(t *testing.T)
 	} {
 		o := (&cli{t: t}).run(append(strings.Fields(line), "--data-dir", nothing)...)
 		assert.Equal(t, exitFailed, o.status, line)
-		assert.Contains(t, o.stderr, nothing+" is no data directory of a node", line)
+		assert.Contains(t, o.stderr, nothing+" is not the data directory of a node", line)
 		assert.Equal(t, verb == "take over", strings.Contains(strings.ToLower(o.stderr), "take over") ||
 			strings.Contains(o.stderr, "takeover"), "%s: %s", line, o.stderr)
 		assert.Equal(t, verb == "recover", strings.Contains(o.stderr, "recover"), "%s: %s", line, o.stderr)
@@ -38,11 +38,11 @@ func TestRecover_FlagsThatWouldBeIgnoredAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	target := filepath.Join(dir, "x")
 	for line, says := range map[string]string{
-		"--export X --yes --import q":       "goes without --yes, --worker, --import and --catalog",
-		"--export X --yes":                  "goes without --yes",
-		"--export X --import q":             "goes without --yes",
-		"--export X --worker":               "goes without --yes",
-		"--export X --catalog c":            "goes without --yes",
+		"--export X --yes --import q":       "cannot be used with --yes, --worker, --import or --catalog",
+		"--export X --yes":                  "cannot be used with --yes",
+		"--export X --import q":             "cannot be used with --yes",
+		"--export X --worker":               "cannot be used with --yes",
+		"--export X --catalog c":            "cannot be used with --yes",
 		"--worker --catalog c --yes":        "--worker needs no --catalog and no --import",
 		"--worker --import q --yes":         "--worker needs no --catalog and no --import",
 		"--data-dir D --data-dir D --yes":   "is given twice",
@@ -91,7 +91,7 @@ func TestRecoverSteps_SayWhichNodeIsStartedWhen(t *testing.T) {
 				"3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'",
 			}, []string{"when it is ready"}},
 		{"one worker", recovery.Report{Dirs: dirs[1:2]},
-			[]string{"1. see that the first node", "2. start /b with --join"}, []string{"first,", "any order"}},
+			[]string{"1. make sure that the cluster runs", "2. start /b with --join"}, []string{"first,", "any order"}},
 	} {
 		o := &bytes.Buffer{}
 		c.report.Done = true

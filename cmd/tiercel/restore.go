@@ -86,7 +86,7 @@ afterwards.`,
 }
 
 const restoreWarning = `warning     the old cluster, if it still serves, is left alone. Join its nodes to this one only when it is
-            given up: the first that comes ends all that voted in it.`
+            given up: the first node that joins stops all its voters.`
 
 // backupFile returns the named file if its first bytes are those of a backup.
 func backupFile(op, name string) (recovery.Dir, error) {

@@ -82,7 +82,7 @@ func explainFlag(c *command, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" &&
 		unknown.GetSpecifiedShortnames() != "" {
-		negative := fmt.Sprintf("%q is less than nothing", "-"+unknown.GetSpecifiedShortnames())
+		negative := fmt.Sprintf("%q is negative", "-"+unknown.GetSpecifiedShortnames())
 		if c.CommandPath() == "tiercel quota set" {
 			return errors.New(negative + "; 'tiercel quota remove TENANT' takes a limit away")
 		}

@@ -61,7 +61,7 @@ quarantine/ and it comes back as a new node.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the stopped node")
-	flags.BoolVar(&yes, "yes", false, "do it: the other members of the log are gone for good")
+	flags.BoolVar(&yes, "yes", false, "confirm that the other voters are gone for good, and take over")
 	addOutput(flags, &output)
 	return cmd
 }
@@ -80,7 +80,7 @@ func takeoverDone(t *actors.Takeover) string {
 // existingDir opens a data directory, or returns not_found if it has no node.yaml.
 func existingDir(op, dir string) (vfs.FS, error) {
 	if _, err := os.Stat(dir + "/node.yaml"); err != nil {
-		return nil, model.Errorf(model.CodeNotFound, op, "%s is no data directory of a node: %w", dir, err)
+		return nil, model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node: %w", dir, err)
 	}
 	return vfs.NewDirFS(dir)
 }
@@ -108,7 +108,7 @@ func (a *app) printTakeover(t *actors.Takeover, done bool) {
 	if !t.LastWritten.IsZero() {
 		row("last write", "%s, by the clock of the node that took it", t.LastWritten.UTC().Format(time.RFC3339))
 	}
-	row("left behind", "%s: gone for good, with what only they hold", counted(len(t.Superseded), "member"))
+	row("left behind", "%s: gone for good, with the data that only they hold", counted(len(t.Superseded), "member"))
 	a.takeoverCosts(t, done, row)
 	if done {
 		row("done", "fork %s; start the node now", t.Fork)
@@ -124,15 +124,15 @@ func (a *app) takeoverCosts(t *actors.Takeover, done bool, row func(name, format
 		row("", "the amount cannot be determined: %s", t.LeftUnknown)
 		return
 	case t.Left.Volumes == 0:
-		row("", "by the catalog here they hold nothing alone: of each volume in use a copy is on another node")
+		row("", "by the catalog here they hold nothing alone: each volume in use has a copy on another node")
 		return
 	}
 	row("", "by the catalog here that is %s with %s in use, and content of %s",
 		counted(t.Left.Volumes, "volume"), config.FormatBytes(int64(t.Left.Bytes)), counted(int(t.Left.Files), "file"))
 	if done {
-		row("", "it is lost to this cluster from its start on; before that, 'tiercel recover' can still keep it:")
+		row("", "that data is lost once this node starts; until then, 'tiercel recover' can still keep it:")
 	} else {
-		row("", "where their directories are still there, 'tiercel recover' keeps it instead of this:")
+		row("", "if their directories still exist, use 'tiercel recover' instead to keep that data:")
 	}
 	row("", "  tiercel recover --discard-log --data-dir THIS --data-dir THEIRS…")
 	row("", "it recovers recent changes only if they were journaled, and says so before it does anything")

@@ -72,7 +72,7 @@ func TestConfigSet_ListsEveryProblemAndAsksForNothing(t *testing.T) {
 			`GB or TB, for each second: 50MiB/s`,
 		`placement.weights.io_load: "7" is not a number from 0 to 1`, `"word" is not KEY=VALUE`,
 		`rebalance.automatic: "maybe" is neither true nor false`,
-		"--if-version says which one is meant", `compaction.merge_below_bytes: "1MiB/s" is not a size; ` +
+		"use --if-version to require one", `compaction.merge_below_bytes: "1MiB/s" is not a size; ` +
 			`write bytes, or a number with KiB, MiB, GiB, TiB, kB, MB, GB or TB;`,
 		"scrub_bytes_per_second is given twice", `there is no key "nokey"; 'tiercel config keys' lists them`,
 	} {

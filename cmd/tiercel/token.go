@@ -20,7 +20,7 @@ import (
 const accessList = "./tokens.yaml"
 
 func addTokenFile(flags *pflag.FlagSet, file *string) {
-	flags.StringVar(file, "file", accessList, "token `FILE`, as of 'tiercel server --auth-tokens'")
+	flags.StringVar(file, "file", accessList, "token `FILE`, as for 'tiercel server --auth-tokens'")
 }
 
 func (a *app) tokenCommand() *command {
@@ -158,7 +158,7 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 		at, err = now.Add(d), nil
 	}
 	if err != nil {
-		return at, fmt.Errorf("%w, nor how long from now, such as 90d or 12h", err)
+		return at, fmt.Errorf("%w, nor a duration from now, such as 90d or 12h", err)
 	}
 	if !at.After(now) {
 		return at, fmt.Errorf("%q is over already", text)

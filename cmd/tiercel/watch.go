@@ -19,12 +19,12 @@ type watch struct {
 
 func (w *watch) addTo(flags *pflag.FlagSet) {
 	flags.BoolVarP(&w.on, "watch", "w", false, "follow it to its end: a bar on a terminal, else a line for each change")
-	flags.DurationVar(&w.every, "every", time.Second, "with --watch: ask this often")
+	flags.DurationVar(&w.every, "every", time.Second, "with --watch: the polling interval")
 }
 
 func (w *watch) check() error {
 	if w.every < 10*time.Millisecond {
-		return usagef("--every %s is too often", w.every)
+		return usagef("--every %s is too short", w.every)
 	}
 	return nil
 }

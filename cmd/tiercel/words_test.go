@@ -51,8 +51,8 @@ func TestExplain_ToATokenOfOneTenantSaysWhatItIsNotTold(t *testing.T) {
 copies 2 wanted, 1 at least
 
 a write goes to n-1, n-2
-the scores of the workers and the open volumes are not shown: how full and how busy they are
-is the sum over all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one
+the scores of the workers and the open volumes are not shown: they would reveal
+the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one
 
 there is no file at /a`, lines(c.must("explain", "/a")))
 }

@@ -106,7 +106,7 @@ func (c *caller) partSizes(ctx context.Context, path string, row *messages.FileR
 			return sizes, nil
 		}
 	}
-	return nil, notImplemented("where the parts of this object begin is not known; ask for a range")
+	return nil, notImplemented("the offsets of this object's parts are not known; ask for a range")
 }
 
 // selectPart narrows a read to one part.

@@ -2,12 +2,12 @@
 // at once, each place that breaks a project rule, with file:line and what to do instead.
 //
 // It owns the import table of ARCHITECTURE.md (imports.go), the bans that keep rules and actors deterministic
-// (forbidden.go, maporder.go), and the limits on size and form (limits.go, form.go). It needs no build: packages that
-// do not compile are still judged.
+// (forbidden.go, maporder.go), the limits on size and form (limits.go, form.go), and the rule that references stay
+// within the repository (references.go). It needs no build: packages that do not compile are still checked.
 //
 // It refuses an exception without a reason: all of them are in exceptions.go,
 // and one whose path no longer exists is itself a violation. Every rule is
-// tried by rules_test.go on a small source text that it must catch.
+// tried by a test on a small source text that it must catch.
 //
 // Read first: rules.go, then exceptions.go.
 package tidy

@@ -14,9 +14,11 @@ type exception struct {
 
 // exceptions is the only place where a rule is relaxed.
 var exceptions = []exception{
+	{"internal/tidy/references_test.go", []string{"reference"}, "its cases are broken references"},
+	{"internal/tidy/rules_test.go", []string{"reference"}, "its cases name invented documents"},
 	{
 		"actors/runtime/live", []string{"clock", "random", "lock", "file", "network", "goroutine", "future"},
-		"one side of the seam: it is what gives actors the real clock, threads, disk and network",
+		"the production runtime: it gives actors the real clock, threads, disk and network",
 	},
 	{
 		"actors/runtime/discovery", []string{"clock", "random", "lock", "network", "goroutine"},
@@ -28,7 +30,7 @@ var exceptions = []exception{
 	},
 	{
 		"actors/runtime/sim", []string{"random", "lock"},
-		"the other side of the seam: it replaces the process's random source and guards what protoactor reads from " +
+		"the simulated runtime: it replaces the process's random source and guards what protoactor reads from " +
 			"outside",
 	},
 	{
@@ -37,7 +39,7 @@ var exceptions = []exception{
 	},
 	{
 		"actors/runtime/internal/conformance", []string{"lock"},
-		"test code that runs on both sides of the seam, on real threads on the live one",
+		"test code that runs on both runtimes, on real threads on the live one",
 	},
 	{
 		"actors/links", []string{"lock"},

@@ -40,6 +40,7 @@ var rules = []rule{
 	{"function-length", checkFunctionLengths},
 	{"width", checkWidths},
 	{"doc", checkDocs},
+	{"reference", checkReferences},
 	{"marker", checkMarkers},
 	{"skip", checkSkips},
 	{"sleep", checkSleeps},

@@ -154,6 +154,7 @@ func TestRules_CatchWhatTheyForbid(t *testing.T) {
 		{"a wide line", sources{"store/a.go": "package x\n\t//" + strings.Repeat("x", 115)}, "store/a.go:2: width"},
 		{"a line at the limit", sources{"store/a.go": "package x\n\t//" + strings.Repeat("ä", 114)}, ""},
 		{"wide prose", sources{"store/a.md": "```\n```\n" + strings.Repeat("x", 121)}, "store/a.md:3: width"},
+		{"a broken link", sources{"store/a.md": "\n[b](b.md)"}, "store/a.md:2: reference"},
 		{"a wide table", sources{"store/a.md": "|" + strings.Repeat("x", 121)}, ""},
 		{"a file at the limit",
 			sources{"store/a.go": "package x\n" + strings.Repeat("\n", maxFileLines-2) + "var a = 1\n"}, ""},

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
+	"regexp"
 	"sort"
 	"strings"
 )
@@ -23,6 +23,7 @@ type Tree struct {
 	packages  map[string][]int // directory -> indexes into files
 	protos    map[string]string
 	documents map[string]string // Markdown by path
+	texts     map[string]string // all files by path; "" for those that are not text
 }
 
 // file is one parsed Go file. Paths are slash-separated and relative to the root.
@@ -37,34 +38,30 @@ type file struct {
 	imports   map[string]string // name in this file -> import path
 }
 
-// Load parses every Go file under root. Directories that Go ignores (hidden,
-// testdata, underscore) and those without Go code are left out.
+// textFile matches the paths of the files whose content is checked.
+var textFile = regexp.MustCompile(
+	`\.(go|proto|md|txt|py|tsx?|m?js|css|html|json|yaml|toml|tpl|sh|service|conf)$|^Makefile$|^\.ci/run$`)
+
+// Load reads the repository under root, without build output, libraries and hidden directories other than .ci.
 func Load(root string) (*Tree, error) {
 	texts := make(map[string]string)
-	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
+	repository := os.DirFS(root)
+	err := fs.WalkDir(repository, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == "." || name == ".ci" {
 			return err
 		}
 		if entry.IsDir() {
-			if base := entry.Name(); name != root &&
-				(base == "testdata" || base == "node_modules" || base == "bin" || base[0] == '.' || base[0] == '_') {
-				return filepath.SkipDir
+			if base := entry.Name(); base == "node_modules" || base == "bin" || base[0] == '.' || base[0] == '_' {
+				return fs.SkipDir
 			}
 			return nil
 		}
-		if ext := filepath.Ext(name); ext != ".go" && ext != ".proto" && ext != ".md" {
-			return nil
+		var text []byte
+		if textFile.MatchString(name) {
+			text, err = fs.ReadFile(repository, name)
 		}
-		text, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(root, name)
-		if err != nil {
-			return err
-		}
-		texts[filepath.ToSlash(rel)] = string(text)
-		return nil
+		texts[name] = string(text)
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the source under %s: %w", root, err)
@@ -75,19 +72,25 @@ func Load(root string) (*Tree, error) {
 // parse makes a Tree of source texts by path.
 func parse(texts map[string]string) (*Tree, error) {
 	t := &Tree{fset: token.NewFileSet(), packages: make(map[string][]int), protos: make(map[string]string)}
-	t.documents = make(map[string]string)
+	t.documents, t.texts = make(map[string]string), texts
 	names := make([]string, 0, len(texts))
 	for name := range texts {
 		names = append(names, name)
 	}
 	sort.Strings(names)
 	for _, name := range names {
+		if under(name, ".ci") || strings.Contains(name, "/testdata/") {
+			continue // not part of the module; only its references are checked
+		}
 		if path.Ext(name) == ".proto" {
 			t.protos[name] = texts[name]
 			continue
 		}
 		if path.Ext(name) == ".md" {
 			t.documents[name] = texts[name]
+			continue
+		}
+		if path.Ext(name) != ".go" {
 			continue
 		}
 		parsed, err := parser.ParseFile(t.fset, name, texts[name], parser.ParseComments)

@@ -204,7 +204,7 @@ func checkEmpty(fsys vfs.FS, names []string) error {
 		more = fmt.Sprintf(" and %d more", n)
 	}
 	return model.Errorf(model.CodeConflict, op,
-		"this is no data directory of a node, and it is not empty: it holds %s%s; nothing was changed. "+
+		"this is not the data directory of a node, and it is not empty: it holds %s%s; nothing was changed. "+
 			"Name an empty or a new directory with --data-dir",
 		strings.Join(strange[:min(shown, len(strange))], ", "), more)
 }

@@ -109,7 +109,7 @@ func decodeNodeFile(data []byte) (NodeFile, error) {
 	dec := yaml.NewDecoder(bytes.NewReader(data))
 	dec.KnownFields(true)
 	if err := dec.Decode(&y); err != nil {
-		return NodeFile{}, fmt.Errorf("it is not the YAML it should be: %w", err)
+		return NodeFile{}, fmt.Errorf("it is not the expected YAML: %w", err)
 	}
 	if err := dec.Decode(new(yaml.Node)); err != io.EOF {
 		return NodeFile{}, errors.New("it has more than one document")

@@ -19,9 +19,9 @@ func (d *Dir) setAside(random io.Reader) error {
 	old := d.node
 	target := path.Join(files.QuarantineDir, fmt.Sprintf("superseded-%d-%016x", old.SupersededBy, old.RaftID))
 	text := fmt.Sprintf(
-		"%s was at generation %d of cluster %s, and met generation %d, which was there without it: taken over,\n"+
+		"%s was at generation %d of cluster %s, and met generation %d, which had continued without it: taken over,\n"+
 			"recovered or restored. Then it was started with --join, as a new node.\n"+
-			"What is here is the log, the snapshots and the volumes of %s as they were; "+
+			"This directory holds the log, the snapshots and the volumes of %s as they were; "+
 			"they may hold writes that the\n"+
 			"new generation does not have. Nothing here is used or deleted. "+
 			"Of a cluster that was recovered or restored,\n"+

@@ -38,12 +38,12 @@ func UnpackArchive(p []byte) ([]byte, error) {
 
 func unpackArchive(p []byte) ([]byte, error) {
 	if len(p) < archiveHeader || le.Uint32(p) != archiveMagic {
-		return nil, errors.New("it does not begin as one")
+		return nil, errors.New("its header is invalid")
 	}
 	size := le.Uint32(p[4:])
 	n, err := s2.DecodedLen(p[archiveHeader:])
 	if err != nil || n != int(size) || n > maxArchiveBytes {
-		return nil, errors.New("its length is not what it says")
+		return nil, errors.New("its length differs from the declared one")
 	}
 	raw, err := s2.Decode(nil, p[archiveHeader:])
 	if err != nil {

@@ -183,7 +183,7 @@ func (r *reader) trailer(payload []byte) error {
 		return fmt.Errorf("it has %d pairs in %d chunks but should have %d in %d",
 			r.pairs, r.chunks, le.Uint64(payload), le.Uint64(payload[8:]))
 	case le.Uint64(payload[16:]) != r.hash.Sum64():
-		return errors.New("the whole does not match its checksum")
+		return errors.New("the file does not match its checksum")
 	case r.offset+int64(blockHeader+len(payload)) != r.window.Size:
 		return errors.New("there is more after its end")
 	}

@@ -172,7 +172,7 @@ func TestSnapshot_EveryDamageIsNoticed(t *testing.T) {
 	require.NoError(t, takeSnapshot(fsys, 3, other))
 	put2(blocks[0] + splitBlocks(storetest.Content(t, fsys, fileName(3)))[1] + strings.Join(blocks[2:], ""))
 	_, err = Verify(fsys, 1)
-	storetest.AssertCode(t, model.CodeCorrupt, err, "the whole does not match")
+	storetest.AssertCode(t, model.CodeCorrupt, err, "the file does not match")
 	w, err := Create(fsys, metaAt(4))
 	require.NoError(t, err)
 	for _, key := range []string{"b", "a"} {

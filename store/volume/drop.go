@@ -70,7 +70,7 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 // holds the opening lock, so no other copy can replace it meanwhile.
 func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func(*volume) error) error {
 	if !v.Has(id) {
-		return files.Unavailable(v.finishLeaving(id), op, "what is left of volume %d cannot be removed", id)
+		return files.Unavailable(v.finishLeaving(id), op, "the remaining files of volume %d cannot be removed", id)
 	}
 	vol, err := v.locked(op, id)
 	if err != nil {

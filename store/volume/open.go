@@ -83,7 +83,7 @@ func (v *Store) createFile(vol *volume) (vfs.File, error) {
 func newVolume(op string, tier model.Tier, id model.VolumeID, generation, replicaGen uint64) (*volume, error) {
 	if !tier.Valid() || id == 0 || generation == 0 {
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
-			"volume %d of tier %d and generation %d cannot be", id, tier, generation)
+			"volume %d of tier %d and generation %d is invalid", id, tier, generation)
 	}
 	return &volume{tier: tier, id: id, meta: volumeMeta{
 		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,

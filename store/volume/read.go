@@ -34,7 +34,7 @@ func (v *Store) ReadBody(
 	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to ||
 		to > model.MaxExtentBytes {
 		return dst, model.Errorf(model.CodeInvalidArgument, op,
-			"bytes %d to %d of a record of %d bytes at %d of volume %d cannot be", from, to, recordBytes, offset, id)
+			"bytes %d to %d of a record of %d bytes at %d of volume %d cannot exist", from, to, recordBytes, offset, id)
 	}
 	vol, err := v.find(op, id)
 	if err != nil {
@@ -74,7 +74,7 @@ func (v *Store) CheckRecord(id model.VolumeID, offset, recordBytes uint64, heade
 	}
 	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 {
 		return Record{}, model.Errorf(model.CodeInvalidArgument, op,
-			"a record of %d bytes at %d of volume %d cannot be", recordBytes, offset, id)
+			"a record of %d bytes at %d of volume %d cannot exist", recordBytes, offset, id)
 	}
 	h, err := v.handles.take(vol)
 	if err != nil {
@@ -178,9 +178,9 @@ func (r *bodyReader) header(p []byte) (recordHeader, error) {
 	case h.crc != r.crc:
 		return h, &recordError{what: "another record lies there"}
 	case h.volume != uint64(r.volume):
-		return h, &recordError{what: "a record of another volume lies there"}
+		return h, &recordError{what: "the record there belongs to another volume"}
 	case h.recordBytes() != r.recordBytes:
-		return h, &recordError{what: "a record of another length lies there"}
+		return h, &recordError{what: "the record there has another length"}
 	}
 	return h, nil
 }

@@ -116,7 +116,8 @@ func (v *Store) quarantineReplaced(vol *volume, reason string) error {
 	const op = "replace copy"
 	state, here := v.State(vol.id)
 	if !here {
-		return files.Unavailable(v.finishLeaving(vol.id), op, "what is left of volume %d cannot be removed", vol.id)
+		return files.Unavailable(v.finishLeaving(vol.id), op,
+			"the remaining files of volume %d cannot be removed", vol.id)
 	}
 	if state.ReplicaGen > vol.meta.replicaGen {
 		return model.Errorf(model.CodeConflict, op,

@@ -61,12 +61,13 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 	if err := files.SizeAtLeast(w.file, start); err != nil { // writing past the end would hide the truncation
 		w.poison(err)
 		return nil, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the file of volume %d was cut by somebody; it takes no more appends", v.id), err)
+			op, fmt.Sprintf("the file of volume %d was cut by another process; it takes no more appends", v.id),
+			err)
 	}
 	placed, end, err := w.write(recs, start)
 	if err != nil {
 		if cutErr := w.file.Truncate(int64(start)); cutErr != nil {
-			w.poison(fmt.Errorf("what a failed write left could not be cut off: %w", cutErr))
+			w.poison(fmt.Errorf("the remains of a failed write could not be truncated: %w", cutErr))
 		}
 		return nil, files.Error(model.CodeUnavailable,
 			op, fmt.Sprintf("volume %d cannot be written at byte %d", v.id, start), err)

@@ -19,4 +19,4 @@ const rejoinAdvice = "If the cluster goes on without this node, or was recovered
 	"run `tiercel recover --worker --data-dir DIR --yes` here and start the node with --join: " +
 	"its volumes stay in use, and it learns and votes again under a new Raft id. " +
 	"(Or start with an empty data directory, as a new node, and remove this one there with `tiercel workers remove`; " +
-	"what lies only in its volumes is not in the new one)"
+	"data that only its volumes hold is then lost)"

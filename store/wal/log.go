@@ -187,7 +187,7 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 	}
 	if _, err := a.file.WriteAt(buf, a.size); err != nil {
 		if cutErr := a.file.Truncate(a.size); cutErr != nil {
-			w.poisoned = fmt.Errorf("what a failed write left could not be cut off: %w", cutErr)
+			w.poisoned = fmt.Errorf("the remains of a failed write could not be truncated: %w", cutErr)
 		}
 		return files.Unavailable(err, "append to log", "%s cannot be written at byte %d", a.path(), a.size)
 	}

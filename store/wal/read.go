@@ -78,8 +78,7 @@ func (r *frameRef) read() ([]Entry, error) {
 	}
 	if err != nil {
 		return nil, model.Errorf(model.CodeCorrupt, op,
-			"%s is damaged at byte %d; restore it from a backup, or start this node with an empty log/ and let the "+
-				"cluster send a snapshot: %w",
+			"%s is damaged at byte %d: %w. "+DamagedHelp,
 			r.segment.path(), r.offset, err)
 	}
 	return f.entries[:r.last-r.first+1], nil

@@ -83,7 +83,7 @@ func (a *Archive) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 			continue
 		case !item.Durable ||
 			slices.ContainsFunc(w.replicas, func(node string) bool { return !slices.Contains(item.DurableOn, node) }):
-			a.fail(ctx, "not every member of the volume has it on its disk")
+			a.fail(ctx, "not every replica of the volume has it on disk")
 			continue
 		}
 		a.commitFile(ctx, w, item.Extent)
@@ -104,7 +104,7 @@ func (a *Archive) commitFile(ctx *runtime.Context, w *fileWrite, extent *message
 			return // given up meanwhile
 		}
 		if err := o.Result.Err("commit"); err != nil || o.Dropped {
-			a.fail(ctx, "the log did not take it: "+o.Result.GetMessage())
+			a.fail(ctx, "the log did not accept it: "+o.Result.GetMessage())
 			return
 		}
 		a.items[w.item.Path()] = w.item

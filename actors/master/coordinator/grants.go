@@ -41,7 +41,7 @@ func (c *Coordinator) grant(
 	case full && c.OthersHaveRoom(tier, ctx.Now()):
 		c.volumes.Reconcile(ctx)
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
-			"a member of each open volume of tier %d is full; others are being opened elsewhere", item.Tier))
+			"each open volume of tier %d has a replica on a full disk; others are being opened elsewhere", item.Tier))
 	case full || c.AllFull():
 		g.Error = messages.FromError(model.Errorf(model.CodeClusterFull, "begin",
 			"the disks are full %s; delete files or add space", c.FullUpTo()))

@@ -50,7 +50,7 @@ func (ms *Membership) probeKnownAddress(ctx *runtime.Context, node, address stri
 	}
 	who.number, who.to = ctx.Rand(), ctx.Sender()
 	ms.claims[node] = who
-	ctx.Log().Warn("a node id is claimed by another process; the known address is asked", "worker", node,
+	ctx.Log().Warn("a node id is claimed by another process; probing its known address", "worker", node,
 		"known", address, "claimed", who.claim.Address)
 	ctx.Request(ctx.Runtime().PeerAt(address, ms.cfg.MemberPath),
 		&messages.AreYouThere{Header: &messages.Header{Request: who.number}})

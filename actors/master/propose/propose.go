@@ -96,7 +96,7 @@ func TookEffect(ctx *runtime.Context, what string, o *messages.CommitOutcome) bo
 // no_master: the lead may be on its way to another node.
 func Failure(op string, o *messages.CommitOutcome) error {
 	if o.Dropped {
-		return model.Errorf(model.CodeNoMaster, op, "the log takes nothing at the moment; try again")
+		return model.Errorf(model.CodeNoMaster, op, "the log accepts no commands at the moment; try again")
 	}
 	return o.Result.Err(op)
 }

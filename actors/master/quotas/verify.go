@@ -29,7 +29,7 @@ func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
 	if len(q.verifying) >= maxWaitingRequests {
 		ctx.Reply(&messages.VerifyQuotasReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
 			model.Errorf(model.CodeOverloaded, "verify quotas",
-				"%d such questions wait already; try again", len(q.verifying)))})
+				"%d such requests are already waiting; try again", len(q.verifying)))})
 		return
 	}
 	q.verifying = append(q.verifying, verifying{to: ctx.Sender(), header: messages.ReplyHeader(m.Header)})

@@ -216,8 +216,8 @@ func (r *Repair) driveCompaction(ctx *runtime.Context) {
 			volumes++
 			if compaction.Damaged(row) {
 				blockers = append(blockers, fmt.Sprintf(
-					"each copy of volume %d is damaged; %d bytes in it are to be moved, and what nobody can read of "+
-						"them stays: delete the files that cannot be read, or store them again", row.Id, row.LiveBytes))
+					"each copy of volume %d is damaged; %d bytes in it must be moved, and the unreadable ones stay: "+
+						"delete the files that cannot be read, or store them again", row.Id, row.LiveBytes))
 				blockers = append(blockers, r.unreadIn(row.Id)...)
 			}
 		}
@@ -225,7 +225,7 @@ func (r *Repair) driveCompaction(ctx *runtime.Context) {
 	switch j := r.job(r.jobID(key)); {
 	case j == nil && left > 0: // empty volumes are dropped without a job
 		r.createJob(ctx, key,
-			"volumes hold much that nothing names any more, or little at all, or are damaged", left, volumes)
+			"volumes are mostly deleted content, very small, or damaged", left, volumes)
 	case j != nil && volumes > 0:
 		r.tallyOf(j).setRemaining(left, volumes)
 		r.reportJob(ctx, j, blockers, nil)

@@ -53,7 +53,7 @@ func (r *Repair) driveScrub(ctx *runtime.Context, j *messages.JobRow) {
 		if reply.GetDamaged() > 0 {
 			found = append(found,
 				fmt.Sprintf(
-					"%d damaged copies were found on %s; each is made anew from an intact one, where there is one",
+					"%d damaged copies were found on %s; each is replaced from an intact copy, if one exists",
 					reply.Damaged, node))
 		}
 		switch {

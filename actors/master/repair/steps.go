@@ -256,7 +256,7 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, err error) {
 	case model.CodeOverloaded:
 		return
 	case model.CodeStaleEpoch:
-		ctx.Log().Warn("a worker obeys a newer master", "worker", key.Node, "error", err)
+		ctx.Log().Warn("a worker follows a newer master", "worker", key.Node, "error", err)
 		return
 	}
 	x := r.failed[key]

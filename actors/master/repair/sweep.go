@@ -122,7 +122,7 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 				r.drop(ctx, node, id, report.ReplicaGen, true, lostPart)
 			}
 		case m == nil:
-			r.drop(ctx, node, id, report.ReplicaGen, false, "it is no member of its volume")
+			r.drop(ctx, node, id, report.ReplicaGen, false, "the catalog does not list it as a replica of its volume")
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:
 			if why := wrongCopy(row, m, report); why != "" {
 				r.markDamaged(ctx, row, m, why)

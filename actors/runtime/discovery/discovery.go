@@ -40,7 +40,7 @@ const (
 	repeatEvery = 10 * time.Second // between reports of unchanged addresses
 	retryEvery  = 5 * time.Second  // after a failed start
 	slowStart   = 10 * time.Second // until a warning that the service does not answer
-	lookupWait  = 2 * time.Second  // Look's wait for nodes, once the service was reached
+	lookupWait  = 2 * time.Second  // Lookup's wait for nodes, once the service was reached
 	stopTime    = 3 * time.Second
 )
 
@@ -58,7 +58,7 @@ type Finder struct {
 	latest     []string
 	known      bool // latest came from the service
 	running    *carrier
-	lastLookup *carrier // of the last Look
+	lastLookup *carrier // of the last Lookup
 }
 
 // New checks cfg and the environment, without contacting the service. Errors: invalid_argument.
@@ -134,7 +134,7 @@ func (f *Finder) run(address string) {
 	}
 }
 
-// awaitLookup waits until the provider of the last Look has shut down, because its shutdown could remove a new
+// awaitLookup waits until the provider of the last Lookup has shut down, because its shutdown could remove a new
 // registration. It returns false if the Finder stops first.
 func (f *Finder) awaitLookup() bool {
 	f.mu.Lock()

@@ -32,11 +32,11 @@ func TestLook_WhoseTimeIsOverAtOnceEndsInGoodOrder(t *testing.T) {
 	}
 }
 
-// The end of a Look takes the labels off the pod. Where that is slow, a registration
+// The end of a Lookup takes the labels off the pod. Where that is slow, a registration
 // waits for it: it would be lost otherwise.
 func TestStart_WaitsForTheEndOfALook(t *testing.T) {
 	cluster := newFakeKubernetes(t)
-	var count atomic.Int32 // of changes; the first is that of the Look
+	var count atomic.Int32 // of changes; the first is that of the Lookup
 	begun, release := make(chan struct{}), make(chan struct{})
 	api := &rest.Config{Host: cluster.address(0), Transport: patched(func() {
 		if count.Add(1) == 1 {

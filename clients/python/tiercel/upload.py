@@ -107,7 +107,7 @@ def upload_file(client: Client, path: str, source: Union[str, "os.PathLike[str]"
     key = hashlib.sha256(os.fsencode(socket.gethostname() + "\0" + os.path.abspath(source))).hexdigest()
     with open(source, "rb") as file:
         if not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
-            raise SourceError(f"{source} is no regular file, so its upload cannot resume; store it with put")
+            raise SourceError(f"{source} is not a regular file, so its upload cannot resume; store it with put")
         try:
             upload = client.upload(path, key, **options)
         except Conflict as e:  # it was begun with other options

@@ -118,12 +118,12 @@ func TestVerify_EachThingThatIsWrongHasAReasonOfItsOwn(t *testing.T) {
 				Fingerprint(vendor.Public().(ed25519.PublicKey)), 1), ReasonForged, ""},
 		{"a development licence", issued(t, sample(), DevelopmentKey()), ReasonDevelopment, "built with a release key"},
 		{"an unknown level", resigned(t, replace("professional", "platinum"), vendor), ReasonUnknownLevel, "platinum"},
-		{"a field more", resigned(t, replace("level:", "extra: 1\nlevel:"), vendor), ReasonMalformed, "in their order"},
-		{"a field twice", resigned(t, replace("level:", "id: l-1\nlevel:"), vendor), ReasonMalformed, "in their order"},
+		{"a field more", resigned(t, replace("level:", "extra: 1\nlevel:"), vendor), ReasonMalformed, "in this order"},
+		{"a field twice", resigned(t, replace("level:", "id: l-1\nlevel:"), vendor), ReasonMalformed, "in this order"},
 		{"a field less", resigned(t, replace("id: l-1\n", ""), vendor), ReasonMalformed, ""},
 		{"another order",
 			resigned(t, replace("id: l-1\ncustomer: Beispiel Größe GmbH", "customer: Beispiel Größe GmbH\nid: l-1"),
-				vendor), ReasonMalformed, "in their order"},
+				vendor), ReasonMalformed, "in this order"},
 		{"a line without a colon", resigned(t, replace("id: l-1", "id l-1"), vendor), ReasonMalformed, "name: value"},
 		{"a time of its own kind", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27"), vendor),
 			ReasonMalformed, "issued"},
@@ -134,7 +134,7 @@ func TestVerify_EachThingThatIsWrongHasAReasonOfItsOwn(t *testing.T) {
 		{"centuries", resigned(t, replace("2026-11-28", "9026-11-28"), vendor), ReasonTooLong, "at most 100"},
 		{"no workers", resigned(t, replace("key:", "max-workers: 0\nkey:"), vendor), ReasonMalformed, "max-workers"},
 		{"marked as development", resigned(t, replace("production", "development"), vendor), ReasonForged,
-			"not marked"},
+			"does not match its signing key"},
 	} {
 		_, err := vendorKeys(t).Verify(c.text)
 		require.Error(t, err, c.name)

@@ -139,7 +139,7 @@ func parse(payload string) (*Licence, error) {
 	}
 	if l.payload() != payload {
 		return nil, refuse(ReasonMalformed,
-			"the lines are not those of a licence in their order: %s", names(l.fields()))
+			"the licence must have these lines in this order: %s", names(l.fields()))
 	}
 	return l, nil
 }

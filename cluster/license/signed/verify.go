@@ -50,7 +50,7 @@ func Fingerprint(key ed25519.PublicKey) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Verify parses a text and checks its signature. Judge checks its dates and cluster.
+// Verify parses a text and checks its signature. CheckValid checks its dates and cluster.
 func (k Keys) Verify(text string) (*Licence, error) {
 	payload, encoded, err := split(text)
 	if err != nil {
@@ -78,7 +78,8 @@ func (k Keys) Verify(text string) (*Licence, error) {
 			"the signature does not match the text: the licence was changed after it was signed")
 	}
 	if l.Development != k.Development() {
-		return nil, refuse(ReasonForged, "the licence is not marked as what the key that signed it is for")
+		return nil, refuse(ReasonForged,
+			"the kind of the licence (development or release) does not match its signing key")
 	}
 	return l, l.check()
 }

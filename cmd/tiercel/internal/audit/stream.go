@@ -96,7 +96,7 @@ func (s *stream) next() error {
 			text = nil
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
-			return model.Errorf(model.CodeUnavailable, "read the audit log", "%s cannot be read on: %w",
+			return model.Errorf(model.CodeUnavailable, "read the audit log", "%s cannot be read to its end: %w",
 				s.files[s.at].file.Name(), err)
 		}
 		ends := errors.Is(err, io.EOF)

@@ -281,7 +281,7 @@ func (c *cluster) explain() {
 	another := ""
 	if len(c.nodes) > 1 {
 		scheme, _, _ := strings.Cut(url, "://")
-		another = fmt.Sprintf("\nCommands go on while one is down if they know another: --server %s,%s://%s", url,
+		another = fmt.Sprintf("\nName several nodes, so that commands work while one is down: --server %s,%s://%s", url,
 			scheme, address(c.ports[c.nodes[1].number-1].HTTP))
 	}
 	c.printf(`

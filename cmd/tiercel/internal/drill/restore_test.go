@@ -55,7 +55,7 @@ func TestRestore_BesideALiveClusterLeavesItAlone(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "restored")
 	out, err = runVerb(t, "restore", file, "--data-dir", dir)
 	require.NoError(t, err, out)
-	require.Contains(t, out, "ends all that voted", "it is said what becomes of nodes that come here")
+	require.Contains(t, out, "stops all its voters", "it is said what becomes of nodes that come here")
 	// It has looked for the old workers long enough to give all of them up.
 	for range 2 {
 		s := start(t, dir, "--heartbeat-interval", "500ms")

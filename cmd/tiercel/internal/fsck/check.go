@@ -93,7 +93,7 @@ func mustHoldData(below vfs.FS) error {
 		}
 	}
 	return model.Errorf(model.CodeNotFound, op,
-		"this is no data directory: it has neither VERSION nor node.yaml, log/, snapshots/ or volumes/")
+		"this is not the data directory of a node: it has neither VERSION nor node.yaml, log/, snapshots/ or volumes/")
 }
 
 // check is the state of one check.

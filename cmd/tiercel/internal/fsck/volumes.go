@@ -65,7 +65,7 @@ func (c *check) checkVolumes() {
 		c.report.OrphanedBytes += payload(state.End)
 		if uint64(id) >= next && state.End > volume.DataStart {
 			c.report.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
-				"it lies on disk with %d bytes, but the catalog has never made it: the catalog is older than the data",
+				"it has %d bytes on disk, but the catalog has never made it: the catalog is older than the data",
 				state.End)})
 		}
 	}
@@ -90,7 +90,7 @@ func (c *check) compare(row *messages.VolumeRow, state volume.State) {
 			"a running cluster restores it from that", state.End, want)
 	}
 	if uint32(state.Tier) != row.Tier {
-		wrong("it lies in tier %d but is of tier %d", state.Tier, row.Tier)
+		wrong("it is stored under tier %d but belongs to tier %d", state.Tier, row.Tier)
 	}
 	if state.Generation > row.Generation {
 		wrong("it has generation %d on disk but %d in the catalog: the catalog is older than the data",

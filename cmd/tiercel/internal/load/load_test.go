@@ -192,7 +192,7 @@ func TestRun_ContentThatIsWholeButNotWhatWasWrittenIsNoticed(t *testing.T) {
 	w := r.Workloads[0]
 	require.NotEmpty(t, w.Errors)
 	assert.Equal(t, model.CodeCorrupt, w.Errors[0].Code)
-	assert.Contains(t, w.Errors[0].First, "what was stored")
+	assert.Contains(t, w.Errors[0].First, "the stored content")
 }
 
 func TestRun_WhatEveryRequestWouldMeetEndsIt(t *testing.T) {

@@ -194,10 +194,10 @@ func (c *connection) fetch(ctx context.Context, f stored) error {
 		return err
 	case info.SizeBytes != b.o.SizeBytes:
 		return model.Errorf(model.CodeCorrupt, "get "+path,
-			"%d bytes came, %d were stored", info.SizeBytes, b.o.SizeBytes)
+			"%d bytes were received, %d were stored", info.SizeBytes, b.o.SizeBytes)
 	case info.ChecksumCRC32C != f.checksum:
 		return model.Errorf(model.CodeCorrupt, "get "+path,
-			"what came has the checksum %q, what was stored %q", info.ChecksumCRC32C, f.checksum)
+			"the received content has the checksum %q, the stored content %q", info.ChecksumCRC32C, f.checksum)
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func (r *Report) Unfinished() (n uint64) {
 // stop notes why not everything was tried.
 func (r *Report) stop(ctx context.Context, err error) {
 	if ctx.Err() != nil {
-		r.Stopped = "interrupted; what was measured until then is reported"
+		r.Stopped = "interrupted; the results so far are reported"
 		return
 	}
 	r.Stopped = tiercel.Message(err)

@@ -38,7 +38,7 @@ var nodeFamilies = []metrics.Family[*serving]{
 		func(s *serving) int64 { held, _ := s.client.BodyMemory(); return held }),
 	metrics.One("tiercel_gateway_body_memory_limit_bytes", "Memory that bodies of requests may hold.",
 		func(s *serving) int64 { _, limit := s.client.BodyMemory(); return limit }),
-	metrics.One("tiercel_volume_checksum_failures_total", "Reads of this node's disk that met damage.",
+	metrics.One("tiercel_volume_checksum_failures_total", "Reads of this node's disk that found damage.",
 		func(s *serving) uint64 { return s.data.Volumes.DamagedReads() }),
 }
 

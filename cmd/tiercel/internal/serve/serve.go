@@ -167,7 +167,7 @@ func (s *serving) open(ctx context.Context) error {
 	}
 	s.openAudit()
 	for _, w := range s.ownWarnings() { // also in the status, but operators read the log at a start
-		s.log.Warn("who may speak to this node", "reason", w.Text)
+		s.log.Warn("access control of this node", "reason", w.Text)
 	}
 	close(s.secretsRead)
 	id := s.data.Dir.Identity()

@@ -107,7 +107,7 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 	}
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
-		return model.Errorf(model.CodeInvalidArgument, op, "%s is no YAML: %w", path, err)
+		return model.Errorf(model.CodeInvalidArgument, op, "%s is not valid YAML: %w", path, err)
 	}
 	list := listOf(&doc, section)
 	if list == nil {
