@@ -23,27 +23,27 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
 		return master.New([]master.Child{
-			child(coordinatorPath, t.coordinator(term, election)),
-			child(membershipPath, t.membership(term)),
-			child(repairPath, func() runtime.Actor {
+			child(CoordinatorPath, t.coordinator(term, election)),
+			child(MembershipPath, t.membership(term)),
+			child(RepairPath, func() runtime.Actor {
 				return repair.New(repair.Config{
-					Generation: generation, Term: term, CatalogPath: catalogPath, CoordinatorPath: coordinatorPath,
+					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
 					WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
 				})
 			}),
-			child(quotasPath, func() runtime.Actor {
-				return quotas.New(quotas.Config{CatalogPath: catalogPath, CoordinatorPath: coordinatorPath})
+			child(QuotasPath, func() runtime.Actor {
+				return quotas.New(quotas.Config{CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath})
 			}),
-			child(compactionPath, func() runtime.Actor {
+			child(CompactionPath, func() runtime.Actor {
 				return compaction.New(compaction.Config{
-					Generation: generation, Term: term, CatalogPath: catalogPath, CoordinatorPath: coordinatorPath,
-					WorkerPath: WorkerPath, RepairPath: repairPath, VolumePath: volumePath,
+					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
+					WorkerPath: WorkerPath, RepairPath: RepairPath, VolumePath: volumePath,
 				})
 			}),
-			child(archivePath, func() runtime.Actor {
+			child(ArchivePath, func() runtime.Actor {
 				return archive.New(archive.Config{
 					Generation: generation, Term: term, ClusterID: string(t.data.Dir.Identity().ClusterID),
-					LogPath: logPath, CatalogPath: catalogPath, CoordinatorPath: coordinatorPath,
+					LogPath: LogPath, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
 					VolumePath: volumePath, Every: t.opt.ArchiveEvery, CheckpointAfter: t.opt.CheckpointAfter,
 				})
 			}),
@@ -61,9 +61,9 @@ func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Pro
 			Version: opt.Worker.Version, Http: opt.Worker.Http, Incarnation: t.rt.Incarnation(), RaftId: id.RaftID,
 			MaxClusterVersion: uint64(opt.Knows),
 		},
-		LogPath: logPath, CatalogPath: catalogPath, WorkerPath: WorkerPath, MemberPath: memberPath,
-		MembershipPath: membershipPath, RepairPath: repairPath, CompactionPath: compactionPath,
-		ArchivePath: archivePath,
+		LogPath: LogPath, CatalogPath: CatalogPath, WorkerPath: WorkerPath, MemberPath: MemberPath,
+		MembershipPath: MembershipPath, RepairPath: RepairPath, CompactionPath: CompactionPath,
+		ArchivePath: ArchivePath,
 		Bootstrap: &messages.Bootstrap{
 			ClusterId: string(id.ClusterID), ReplicationFactor: opt.ReplicationFactor, Tiers: tier.DefaultRows(),
 			ClusterVersion: opt.Knows, IdempotencyKeysPerTenant: opt.IdempotencyKeys, Failover: opt.Failover,
@@ -79,7 +79,7 @@ func (t *tree) membership(term uint64) runtime.Producer {
 	id, opt := t.data.Dir.Identity(), t.opt
 	cfg := membership.Config{
 		Generation: id.Generation, Term: term, RaftID: id.RaftID,
-		LogPath: logPath, CatalogPath: catalogPath, MemberPath: memberPath, CoordinatorPath: coordinatorPath,
+		LogPath: LogPath, CatalogPath: CatalogPath, MemberPath: MemberPath, CoordinatorPath: CoordinatorPath,
 		HeartbeatInterval: opt.HeartbeatInterval, BrakeShare: opt.BrakeShare, HandOverAfter: opt.HandOverAfter,
 		LicenseKeys: opt.LicenseKeys,
 	}

@@ -88,21 +88,22 @@ func DefaultOptions() Options {
 // The paths of the actors, the same on every node.
 const (
 	nodePath    = "node"
-	memberPath  = nodePath + "/member"
-	logPath     = nodePath + "/log"
-	catalogPath = nodePath + "/catalog"
+	MemberPath  = nodePath + "/member"
+	LogPath     = nodePath + "/log"
+	CatalogPath = nodePath + "/catalog"
 	WorkerPath  = nodePath + "/worker"
 	GatewayPath = nodePath + "/gateway"
 	HistoryPath = nodePath + "/history"
+	MasterPath  = nodePath + "/master"
 
 	// The master's actors, each in a package of its name below actors/master. Nodes of an older program send to
 	// these paths during an upgrade, so they stay as they were first released.
-	coordinatorPath = nodePath + "/master/coordinator"
-	membershipPath  = nodePath + "/master/controller"
-	repairPath      = nodePath + "/master/foreman"
-	compactionPath  = nodePath + "/master/compactor"
-	quotasPath      = nodePath + "/master/bursar"
-	archivePath     = nodePath + "/master/archivist"
+	CoordinatorPath = MasterPath + "/coordinator"
+	MembershipPath  = MasterPath + "/controller"
+	RepairPath      = MasterPath + "/foreman"
+	CompactionPath  = MasterPath + "/compactor"
+	QuotasPath      = MasterPath + "/bursar"
+	ArchivePath     = MasterPath + "/archivist"
 )
 
 // Start spawns the tree of a node. The runtime's node and incarnation must be
@@ -115,7 +116,7 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	return rt.SpawnRoot(nodePath, func() runtime.Actor {
 		return node.New(node.Config{
 			Member: node.Child{Name: "member", Producer: t.member}, Children: append(t.children(), t.history()...),
-			Master: t.master, MemberPath: memberPath,
+			Master: t.master, MemberPath: MemberPath,
 		})
 	})
 }
@@ -123,14 +124,14 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 // Discovered gives a started node the rpc addresses that discovery found. Call it periodically, because a node that is
 // still starting may miss the message. It is safe to call from any goroutine.
 func Discovered(rt runtime.Host, addresses []string) {
-	rt.System().Root.Send(rt.Local(memberPath), &messages.DiscoveredPeers{Addresses: addresses})
+	rt.System().Root.Send(rt.Local(MemberPath), &messages.DiscoveredPeers{Addresses: addresses})
 }
 
 // MemberAt returns the member actor of the node at an rpc address.
-func MemberAt(rt runtime.Runtime, address string) *actor.PID { return rt.PeerAt(address, memberPath) }
+func MemberAt(rt runtime.Runtime, address string) *actor.PID { return rt.PeerAt(address, MemberPath) }
 
 // Log returns the log actor of this node.
-func Log(rt runtime.Runtime) *actor.PID { return rt.Local(logPath) }
+func Log(rt runtime.Runtime) *actor.PID { return rt.Local(LogPath) }
 
 // tree holds the dependencies of a node's actors.
 type tree struct {
@@ -147,9 +148,9 @@ func (o *Options) masterInterval() time.Duration {
 
 func (t *tree) member() runtime.Actor {
 	return member.New(member.Config{
-		Path: memberPath, NodePath: nodePath, GatewayPath: GatewayPath, WorkerPath: WorkerPath, LogPath: logPath,
-		MembershipPath:  membershipPath,
-		CoordinatorPath: coordinatorPath, Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker,
+		Path: MemberPath, NodePath: nodePath, GatewayPath: GatewayPath, WorkerPath: WorkerPath, LogPath: LogPath,
+		MembershipPath:  MembershipPath,
+		CoordinatorPath: CoordinatorPath, Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker,
 		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,
@@ -165,7 +166,7 @@ func (t *tree) children() []node.Child {
 	return []node.Child{
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
-				Path: catalogPath, LogPath: logPath, CoordinatorPath: coordinatorPath,
+				Path: CatalogPath, LogPath: LogPath, CoordinatorPath: CoordinatorPath,
 				ChunkBytes: opt.SnapshotChunkBytes,
 				Loaded:     opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
 			})
@@ -173,15 +174,15 @@ func (t *tree) children() []node.Child {
 		{Name: "log", Producer: func() runtime.Actor {
 			return raftlog.New(raftlog.Config{
 				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
-				SnapshotEveryBytes: opt.SnapshotEveryBytes, Path: logPath, CatalogPath: catalogPath,
-				OwnerPath: nodePath, CoordinatorPath: coordinatorPath, OpenWAL: data.openWAL,
+				SnapshotEveryBytes: opt.SnapshotEveryBytes, Path: LogPath, CatalogPath: CatalogPath,
+				OwnerPath: nodePath, CoordinatorPath: CoordinatorPath, OpenWAL: data.openWAL,
 				Takeover: takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 			})
 		}},
 		{Name: "worker", Producer: func() runtime.Actor {
 			return worker.New(worker.Config{
-				Volumes: data.Volumes, Path: WorkerPath, CoordinatorPath: coordinatorPath, RepairPath: repairPath,
-				MemberPath: memberPath, DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
+				Volumes: data.Volumes, Path: WorkerPath, CoordinatorPath: CoordinatorPath, RepairPath: RepairPath,
+				MemberPath: MemberPath, DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
 				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
 				ReportEvery: opt.ReportEvery,
 				DiskBusy:    opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: id.HighestEpoch,
@@ -191,9 +192,9 @@ func (t *tree) children() []node.Child {
 		{Name: "gateway", Producer: func() runtime.Actor {
 			lives++
 			return gateway.New(gateway.Config{
-				CoordinatorPath: coordinatorPath, MembershipPath: membershipPath, RepairPath: repairPath,
-				QuotasPath: quotasPath, ArchivePath: archivePath,
-				LogPath: logPath, CatalogPath: catalogPath, MemberPath: memberPath,
+				CoordinatorPath: CoordinatorPath, MembershipPath: MembershipPath, RepairPath: RepairPath,
+				QuotasPath: QuotasPath, ArchivePath: ArchivePath,
+				LogPath: LogPath, CatalogPath: CatalogPath, MemberPath: MemberPath,
 				VolumePath:  volumePath,
 				Incarnation: id.Incarnation<<20 + lives, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
@@ -206,12 +207,12 @@ func (t *tree) history() []node.Child {
 	if t.opt.Traffic == nil {
 		return nil
 	}
-	cfg := history.Config{Path: HistoryPath, MemberPath: memberPath, GatewayPath: GatewayPath, Traffic: t.opt.Traffic}
+	cfg := history.Config{Path: HistoryPath, MemberPath: MemberPath, GatewayPath: GatewayPath, Traffic: t.opt.Traffic}
 	return []node.Child{{Name: "history", Producer: func() runtime.Actor { return history.New(cfg) }}}
 }
 
 // Catalog returns the catalog actor of a node.
-func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(catalogPath) }
+func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(CatalogPath) }
 
 // notices returns messages about this node for operators.
 func (t *tree) notices() (out []*messages.Warning) {

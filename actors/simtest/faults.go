@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/actors"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
 )
@@ -135,13 +136,13 @@ func (s *story) fillDisk() {
 
 // actorPaths lists the actors that failActor may crash. Their supervisors restart them.
 var actorPaths = []string{
-	"node/log", "node/catalog", "node/worker", "node/gateway", "node/member",
-	"node/master/coordinator", "node/master/controller", "node/master/compactor", "node/master/bursar", "node/master",
+	actors.LogPath, actors.CatalogPath, actors.WorkerPath, actors.GatewayPath, actors.MemberPath,
+	actors.CoordinatorPath, actors.MembershipPath, actors.CompactionPath, actors.QuotasPath, actors.MasterPath,
 }
 
 func (s *story) failActor() {
 	h, path := s.anyHost(), actorPaths[s.world.Rand().IntN(len(actorPaths))]
-	if strings.HasPrefix(path, "node/master") {
+	if strings.HasPrefix(path, actors.MasterPath) {
 		h = s.masterOrAny()
 	}
 	if h.node.Up() {

@@ -9,23 +9,13 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/store/volume"
-)
-
-// The paths of the actors that the simulated workers stand for and speak to; the
-// same on every node, see actors.Start.
-const (
-	memberPath      = "node/member"
-	workerPath      = "node/worker"
-	logPath         = "node/log"
-	catalogPath     = "node/catalog"
-	coordinatorPath = "node/master/coordinator"
-	membershipPath  = "node/master/controller"
 )
 
 const (
@@ -65,8 +55,8 @@ func (s *swarm) add() *worker {
 	s.workers = append(s.workers, w)
 	w.node = s.world.Client(fmt.Sprintf("w-%05d", w.number))
 	registry := w.host().System().ProcessRegistry
-	registry.Add(endpoint(w.member), memberPath)
-	registry.Add(endpoint(w.orders), workerPath)
+	registry.Add(endpoint(w.member), actors.MemberPath)
+	registry.Add(endpoint(w.orders), actors.WorkerPath)
 	return w
 }
 
@@ -123,7 +113,7 @@ func (w *worker) join() {
 	if w.accepted || w.dead {
 		return
 	}
-	w.send(memberPath, w.peer(membershipPath), &messages.Greet{
+	w.send(actors.MemberPath, w.peer(actors.MembershipPath), &messages.Greet{
 		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Address: string(w.node.ID()),
 		RaftId: w.raftID, MaxClusterVersion: upgrade.Newest, Boot: w.raftID, Worker: w.row(),
 	})
@@ -153,7 +143,7 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		w.host().StartTimer(phase, w.beat)
 	case areYouThereName:
 		req := decode(e, &messages.AreYouThere{})
-		w.send(memberPath, sender, &messages.IAmHere{
+		w.send(actors.MemberPath, sender, &messages.IAmHere{
 			Header: messages.ReplyHeader(req.Header), Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
 		})
 	}
@@ -166,7 +156,7 @@ func (w *worker) beat() {
 	}
 	w.beats++
 	w.lastBeat = w.swarm.world.Now()
-	w.send(memberPath, w.peer(membershipPath), w.heartbeat(w.beats))
+	w.send(actors.MemberPath, w.peer(actors.MembershipPath), w.heartbeat(w.beats))
 	w.host().StartTimer(w.swarm.interval, w.beat)
 }
 
@@ -220,9 +210,9 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 				r.Volumes = append(r.Volumes, w.copies[id])
 			}
 		}
-		w.send(workerPath, sender, r)
+		w.send(actors.WorkerPath, sender, r)
 		if w.master == nil {
-			w.master = actor.NewPID(sender.Address, coordinatorPath)
+			w.master = actor.NewPID(sender.Address, actors.CoordinatorPath)
 			w.host().StartTimer(time.Duration(w.swarm.world.Rand().Int64N(int64(reportEvery))), w.report)
 		}
 	case openVolumeName:
@@ -231,7 +221,7 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: volumeStart,
 			Watermark: volumeStart, Writable: true,
 		})
-		w.send(workerPath, sender, &messages.OpenVolumeReply{
+		w.send(actors.WorkerPath, sender, &messages.OpenVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
 		})
 	case fenceVolumeName:
@@ -239,7 +229,7 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 		if c := w.copies[m.Volume]; c != nil {
 			c.Writable, c.Fenced, c.Sealed = false, true, true
 		}
-		w.send(workerPath, sender, &messages.FenceVolumeReply{
+		w.send(actors.WorkerPath, sender, &messages.FenceVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
 			Watermark: volumeStart, Digest: []byte("empty"),
 		})
@@ -253,14 +243,14 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 		if len(digest) == 0 {
 			digest = []byte("empty")
 		}
-		w.send(workerPath, sender, &messages.SettleVolumeReply{
+		w.send(actors.WorkerPath, sender, &messages.SettleVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
 			ReplicaGen: m.ReplicaGen, Node: node, End: m.SealedEnd, Digest: digest,
 		})
 	case dropCopyName:
 		m := decode(e, &messages.DropCopy{})
 		delete(w.copies, m.Volume)
-		w.send(workerPath, sender, &messages.DropCopyReply{
+		w.send(actors.WorkerPath, sender, &messages.DropCopyReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
 		})
 	}

@@ -162,7 +162,12 @@ func (f *fortress) clientsAreLetInByTokenAndAuthority() {
 		{"without TLS", append(f.as(f.acme, first), "TIERCEL_SERVER=http://"+first.HTTP), []string{"ls", "/"}, 1,
 			"use https://"},
 	} {
-		out, errs, status := f.cli(c.env, c.args...)
+		var out, errs string
+		var status int
+		procs.Until(procs.Timeout, func() bool { // 'tiercel status' fails during an election
+			out, errs, status = f.cli(c.env, c.args...)
+			return !strings.Contains(out, "no_master")
+		})
 		assert.Equal(t, c.status, status, "%s: %s%s", c.name, out, errs)
 		assert.Contains(t, errs, c.says, c.name)
 	}

@@ -33,7 +33,7 @@ func (l *ladder) check(r rung) {
 	require.NoError(l.t, json.Unmarshal([]byte(l.must("license", "show", "--output", "json")), &shown))
 	assert.Equal(l.t, r.level, shown.Level)
 	assert.Contains(l.t, l.must("license", "show"), "of "+r.workers)
-	assert.Contains(l.t, l.must("status"), "license    "+r.level)
+	assert.Contains(l.t, statusWithMaster(l.t, l.c.Nodes[0]), "license    "+r.level)
 	dir := "/" + r.level
 	l.tries(r.sync,
 		"synchronous replication (tier 1)", "professional", "put", "-q", "--tier", "1", l.local, dir+"/asked-1")
@@ -133,8 +133,8 @@ func TestLicense_EachRowOfTheTableAtEachLevelFromTheCommandLine(t *testing.T) {
 	require.True(t, procs.Until(procs.Timeout, func() bool {
 		return strings.Contains(l.must("license", "show"), "state        expired")
 	}))
-	assert.Contains(t, l.must("status"), "expired on")
-	assert.Contains(t, l.must("status"),
+	assert.Contains(t, statusWithMaster(l.t, l.c.Nodes[0]), "expired on")
+	assert.Contains(t, statusWithMaster(l.t, l.c.Nodes[0]),
 		"the cluster has 6 data workers and the licence level free allows 1: they stay")
 	l.goesOn("expiry", 6)
 	l.repairs("/models/professional")
@@ -188,7 +188,7 @@ func (l *ladder) staysIn(n *procs.Node) {
 	for _, line := range strings.Split(l.must("workers", "--output", "json"), "\n") {
 		assert.NotContains(l.t, line, "west")
 	}
-	assert.Contains(l.t, l.must("status"), "started with --dc west and kept in datacenter east: ")
+	assert.Contains(l.t, statusWithMaster(l.t, l.c.Nodes[0]), "started with --dc west and kept in datacenter east: ")
 }
 
 // goesOn does what no licence is ever in the way of.

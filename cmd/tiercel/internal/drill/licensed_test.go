@@ -138,7 +138,7 @@ func (l *ladder) moved(n *procs.Node) {
 			}), "the label that waited counts now")
 		}
 	}
-	assert.NotContains(l.t, l.must("status"), "started with --dc")
+	assert.NotContains(l.t, statusWithMaster(l.t, l.c.Nodes[0]), "started with --dc")
 }
 
 // repairs kills a worker for good that holds a file: others get its copy, whatever has

@@ -1,10 +1,10 @@
 package drill
 
 import (
+	"bytes"
 	"net"
 	"os/exec"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -50,10 +50,21 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 			restart("two have swapped their addresses", a, b)
 			requireConverged(t, c, l)
 
-			out, err := exec.Command(build(t), "status", "--server", c.Nodes[2].Server(), "--timeout",
-				(30 * time.Second).String()).CombinedOutput()
-			require.NoError(t, err, "%s", out)
-			assert.Contains(t, string(out), masterOf(t, c).RPC, "the master is named with the address that it has now")
+			out := statusWithMaster(t, c.Nodes[2])
+			assert.Contains(t, out, masterOf(t, c).RPC, "the master is named with the address that it has now")
 		})
 	}
+}
+
+// statusWithMaster returns the output of 'tiercel status'. It waits out an election, during which the verb fails.
+func statusWithMaster(t *testing.T, n *procs.Node) string {
+	t.Helper()
+	var out []byte
+	var err error
+	procs.Until(procs.Timeout, func() bool {
+		out, err = exec.Command(build(t), "status", "--server", n.Server()).CombinedOutput()
+		return !bytes.Contains(out, []byte("no_master"))
+	})
+	require.NoError(t, err, "%s", out)
+	return string(out)
 }
