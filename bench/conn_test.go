@@ -62,7 +62,7 @@ func TestConn_ReadsAnswersByTheirFraming(t *testing.T) {
 		{"a short body", "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc", "", "after 3 of 9 bytes"},
 		{"a cut chunk", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n9\r\nabc", "", "unexpected EOF"},
 		{"missing chunks", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n", "", "unexpected EOF"},
-		{"a bad chunk", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n", "", "not a chunk size"},
+		{"a bad chunk", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n", "", "chunk length"},
 		{"a bad length", "HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n", "", "not a length"},
 		{"no status", "HTTP/1.1 ABC OK\r\n\r\n", "", "not a status"},
 		{"no HTTP", "SSH-2.0-OpenSSH_9.6 banner\r\n", "", "not an HTTP/1.1 status line"},
