@@ -27,7 +27,13 @@ type history struct {
 	// ends has the last entry of each member's log, by Raft id, as the member reported it.
 	ends map[uint64]logconf.Position
 	// reported has the newest committed entry that each member has reported, by Raft id.
-	reported    map[uint64]uint64
+	reported map[uint64]uint64
+	// reportedTo has the newest committed entry that this node has reported to each member since its start.
+	reportedTo map[uint64]uint64
+	// firstTerms has the term of each member when this node first heard it after its start.
+	firstTerms  map[uint64]uint64
+	leaderTerm  uint64 // newest term whose leader this node has known
+	lastAtStart uint64 // end of this log when the node started
 	helloSentAt time.Time
 	spare       bool // the leader has a quorum without this node
 	// loss says which entries this log has lost; "" if none, or if it has fetched them again.
@@ -57,6 +63,7 @@ func (l *Log) newLeaver() *leaver { return &leaver{l.committed, make(map[uint64]
 func newHistory() history {
 	return history{
 		reported: make(map[uint64]uint64), ends: make(map[uint64]logconf.Position), leaving: make(map[uint64]*leaver),
+		reportedTo: make(map[uint64]uint64), firstTerms: make(map[uint64]uint64),
 	}
 }
 
@@ -74,8 +81,11 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 		Leaving: l.history.replaced || l.history.loss+l.history.restored != "",
 	}
 	m.Last, m.LastTerm = l.end()
-	if term := l.termAt(l.committed); term != 0 {
+	// A follower reports nothing to a member before it has heard what that member remembers (see checkStart).
+	_, heard := l.history.firstTerms[to]
+	if term := l.termAt(l.committed); term != 0 && (heard || l.leading || l.leader == raft.None) {
 		m.Committed, m.CommittedTerm = l.committed, term
+		l.history.reportedTo[to] = l.committed
 	}
 	if l.leading {
 		m.Leads = true
@@ -172,15 +182,19 @@ func (l *Log) lacksCommitted() bool {
 }
 
 // sendHello asks the other members what they know, as long as there is no leader. So a node learns that it has lost
-// entries before it takes part in an election.
+// entries before it takes part in an election. A follower asks the members that it has not heard since its start,
+// because only a former leader may know what this log once had.
 func (l *Log) sendHello(ctx *runtime.Context) {
 	now := ctx.Now()
-	if l.leader != raft.None || now.Sub(l.history.helloSentAt) < l.interval() {
+	if l.leading || now.Sub(l.history.helloSentAt) < l.interval() {
 		return
 	}
 	l.history.helloSentAt = now
 	var notified []uint64
 	for _, id := range slices.Concat(l.conf.Voters, l.conf.VotersOutgoing, l.conf.Learners) {
+		if _, heard := l.history.firstTerms[id]; heard && l.leader != raft.None {
+			continue
+		}
 		if node, known := l.peers.nodes[id]; known && id != l.cfg.RaftID && !slices.Contains(notified, id) {
 			notified = append(notified, id)
 			m := l.newFrame(ctx, id)
@@ -207,6 +221,10 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	}
 	l.history.ends[m.From] = logconf.Position{Term: m.LastTerm, Index: m.Last}
 	l.history.reported[m.From] = max(l.history.reported[m.From], m.Committed)
+	if _, heard := l.history.firstTerms[m.From]; !heard {
+		l.history.firstTerms[m.From] = m.Term
+		l.checkStart(ctx, m)
+	}
 	l.noteLeaving(m)
 	if m.Hello {
 		reply := l.newFrame(ctx, m.From)
@@ -279,6 +297,20 @@ func (l *Log) compareWithPeer(ctx *runtime.Context, node string, own logconf.Own
 		ctx.Log().Info("the log of this node is complete again; it gets a new Raft id as soon as enough other voters "+
 			"are available", "index", own.Last)
 	}
+}
+
+// checkStart compares the log that this node started with to what another member remembers from before that start. A
+// new leader may have sent the lost entries again by now, so that judge finds nothing.
+func (l *Log) checkStart(ctx *runtime.Context, m *messages.RaftMessages) {
+	d := &l.history
+	if d.restored != "" || m.Remembered <= max(d.lastAtStart, d.reportedTo[m.From]) || m.Remembered > l.own().Last {
+		return
+	}
+	d.restored = fmt.Sprintf("it had entry %d, which is committed, and its log ended at entry %d when it started",
+		m.Remembered, d.lastAtStart)
+	ctx.Log().Warn("the log of this node lacked entries that it once had; was its disk restored from an older state?",
+		"reason", d.restored, "told_by", m.Node)
+	l.noteRestored(ctx, d.restored)
 }
 
 // noteRestored records in node.yaml that the disk was restored. At the next start the log may be complete, and nothing

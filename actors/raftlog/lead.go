@@ -18,7 +18,9 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 		return
 	}
 	term := l.node.BasicStatus().GetTerm()
-	l.history.hadLeader = l.history.hadLeader || s.Lead != raft.None
+	if s.Lead != raft.None {
+		l.history.hadLeader, l.history.leaderTerm = true, term
+	}
 	leading := s.RaftState == raft.StateLeader
 	if leading == l.leading && s.Lead == l.leader && term == l.term {
 		return

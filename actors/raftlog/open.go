@@ -193,6 +193,7 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 		return err
 	}
 	l.silence.began(ctx.Now())
+	l.history.lastAtStart, _ = l.end()
 	l.history.restored, l.history.startedAt, l.history.lossSince =
 		l.cfg.Identity().RestoredDisk, l.committed, ctx.Now()
 	switch {

@@ -158,6 +158,11 @@ func (l *Log) refusal(m *raftpb.Message) string {
 func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
 	l.succession.observe(m, l.term, ctx.Now())
 	switch m.GetType() {
+	case raftpb.MessageType_MsgVote, raftpb.MessageType_MsgPreVote:
+		if m.GetType() == raftpb.MessageType_MsgVote && m.GetTerm() == l.history.leaderTerm {
+			return // that term has had its leader, perhaps by a vote that this node has forgotten
+		}
+		l.skipUsedTerms(ctx, m)
 	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat:
 		if m.GetTerm() >= l.term {
 			l.silence.leaderSeen(ctx.Now())

@@ -32,6 +32,21 @@ func (l *Log) raiseTerm(ctx *runtime.Context) {
 	}
 }
 
+// skipUsedTerms is called before this node answers a candidate. If its disk was restored, it may have voted in the
+// candidate's term before its start. Unless a leader or all other voters have shown that it has not, it skips some
+// terms. Raft then refuses the candidate, which campaigns again in a later term.
+func (l *Log) skipUsedTerms(ctx *runtime.Context, request *raftpb.Message) {
+	mayHaveUsedIt := func(id uint64) bool {
+		term, heard := l.history.firstTerms[id]
+		return id != l.cfg.RaftID && id != request.GetFrom() && (!heard || term >= request.GetTerm())
+	}
+	if !l.history.hadLeader && request.GetTerm() >= l.state.GetTerm() &&
+		slices.ContainsFunc(slices.Concat(l.conf.Voters, l.conf.VotersOutgoing), mayHaveUsedIt) {
+		l.history.hadLeader = true
+		l.seeTerm(l.cfg.RaftID, request.GetTerm()+termStep(ctx))
+	}
+}
+
 // seeTerm makes Raft adopt a higher term, as if another member had sent it.
 func (l *Log) seeTerm(from, term uint64) {
 	kind := raftpb.MessageType_MsgAppResp

@@ -46,11 +46,6 @@ func (s *story) other(not ...*host) *host {
 func TestStory_AVoterWhoseDiskWasRestoredVotesAgainUnderAnotherID(t *testing.T) {
 	for number := range 6 {
 		p := newProbeOf(t, Params{Seed: 820 + uint64(number), Nodes: 3, Still: true})
-		if number >= 3 {
-			// Only the leader knows what a follower has confirmed. Let the lead reach the best candidate first, so
-			// that it does not move while the victim is off.
-			p.story.world.Run(10 * time.Second)
-		}
 		p.host = p.story.master()
 		paths := p.putMany("before", 10)
 		p.story.world.Run(2 * time.Second)
