@@ -30,7 +30,7 @@ type Options struct {
 	HeartbeatTicks     int
 	ElectionTicks      int
 	SnapshotEveryBytes int64 // of log between two catalog snapshots
-	SnapshotChunkBytes int   // collected in one step
+	SnapshotChunkBytes int   // collected in one step beside writes
 	MaxVolumeBytes     uint64
 	ReserveBytes       uint64 // of the disk kept free of new content
 	CapacityBytes      uint64 // cap on what is used; 0: the whole file system
@@ -76,7 +76,7 @@ type Options struct {
 func DefaultOptions() Options {
 	return Options{
 		Tick: 50 * time.Millisecond, HeartbeatTicks: 10, ElectionTicks: 45,
-		SnapshotEveryBytes: 64 << 20, SnapshotChunkBytes: 256 << 10, MaxVolumeBytes: 1 << 30, ReserveBytes: 256 << 20,
+		SnapshotEveryBytes: 64 << 20, SnapshotChunkBytes: 64 << 10, MaxVolumeBytes: 1 << 30, ReserveBytes: 256 << 20,
 		ReportEvery: time.Second, DefaultBudget: 30 * time.Second, QueueBytes: 256 << 20, UploadIdle: 2 * time.Minute,
 		VolumesOpen: 2, HashEvery: 1024, ReplicationFactor: 2, IdempotencyKeys: 10_000, Worker: &messages.WorkerRow{},
 		HeartbeatInterval: 30 * time.Second, Failover: true, AppendTimeout: 1500 * time.Millisecond,

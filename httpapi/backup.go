@@ -34,13 +34,11 @@ type backupStream struct {
 // backup answers GET /cluster/backup with the whole catalog at one log index, in the
 // form of a snapshot file, which carries its own checksums.
 func (c *call) backup() error {
-	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
-	defer cancel()
-	made, err := ask[*messages.PrepareBackupReply](ctx, c.s.gw, &messages.PrepareBackup{})
+	made, err := c.prepareBackup()
 	if err != nil {
 		return err
 	}
-	first, err := ask[*messages.FetchSnapshotReply](ctx, c.s.gw, &messages.FetchSnapshot{Index: made.Index})
+	first, err := operate[*messages.FetchSnapshotReply](c, &messages.FetchSnapshot{Index: made.Index})
 	if err != nil {
 		return err
 	}
@@ -63,6 +61,24 @@ func (c *call) backup() error {
 	c.streaming = true
 	c.ctx.Response.SetBodyStream(st, int(st.total))
 	return nil
+}
+
+// prepareBackup waits for the snapshot as long as it makes progress. It reports the progress only to a client that asks
+// for it, because some clients take an interim response for the final one.
+func (c *call) prepareBackup() (*messages.PrepareBackupReply, error) {
+	report := string(c.ctx.Request.Header.Peek("Prefer")) == "processing"
+	for pending := uint64(0); ; {
+		made, err := operate[*messages.PrepareBackupReply](c, &messages.PrepareBackup{Polls: true, Pending: pending})
+		if err != nil || made.Pending == 0 {
+			return made, err
+		}
+		pending = made.Pending
+		if report {
+			if _, err := io.WriteString(c.ctx.Conn(), "HTTP/1.1 102 Processing\r\n\r\n"); err != nil {
+				return nil, model.Errorf(model.CodeUnavailable, "backup", "the client has gone: %w", err)
+			}
+		}
+	}
 }
 
 // Read implements io.Reader.

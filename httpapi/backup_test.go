@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"context"
+	"io"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -14,6 +16,7 @@ import (
 // fakeBackup is the snapshot that the fake has.
 type fakeBackup struct {
 	content []byte
+	polls   uint64 // so many replies say that it is pending
 	gone    uint64 // from this offset on it cannot be read; 0: it can
 	archive *messages.DescribeArchiveReply
 }
@@ -102,4 +105,19 @@ func TestStatus_SaysHowMuchARecoveryWouldMiss(t *testing.T) {
 	assert.Contains(t, body, "only under /lost+found")
 	doc, _ := readDocument(t)
 	assertDescribed(t, doc, "ClusterStatus", []byte(body))
+}
+
+func TestBackup_ReportsTheProgressOfItsSnapshotOnlyOnRequest(t *testing.T) {
+	w := inMemory(t, Config{})
+	w.gw.backup.content, w.gw.backup.polls = []byte("catalog"), 3
+	for header, interim := range map[string]int{"": 0, "Prefer: processing\r\n": 3} {
+		conn, err := w.dial()
+		require.NoError(t, err)
+		io.WriteString(conn,
+			"GET "+basePath+"/cluster/backup HTTP/1.1\r\nHost: t\r\nConnection: close\r\n"+header+"\r\n")
+		got, _ := io.ReadAll(conn)
+		conn.Close()
+		want := strings.Repeat("HTTP/1.1 102 Processing\r\n\r\n", interim) + "HTTP/1.1 200 "
+		assert.Regexp(t, "(?s)^"+want+".*catalog$", string(got))
+	}
 }

@@ -53,6 +53,9 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 	case *messages.VerifyQuotas:
 		return answered(g.VerifyQuotas(ctx))
 	case *messages.PrepareBackup:
+		if m.Polls && m.Pending < g.backup.polls {
+			return &messages.PrepareBackupReply{Pending: m.Pending + 1}, nil
+		}
 		return answered(g.PrepareBackup(ctx))
 	case *messages.FetchSnapshot:
 		return answered(g.ReadBackup(ctx, m.Index, m.Offset))

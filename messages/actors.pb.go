@@ -12027,6 +12027,81 @@ func (*TakeSnapshot) Descriptor() ([]byte, []int) {
 	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
+// Log -> catalog: finish the snapshot under way without pauses.
+type HurrySnapshot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HurrySnapshot) Reset() {
+	*x = HurrySnapshot{}
+	mi := &file_messages_actors_proto_msgTypes[157]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HurrySnapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HurrySnapshot) ProtoMessage() {}
+
+func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[157]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
+func (*HurrySnapshot) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+}
+
+// Catalog -> log -> senders of WantSnapshot, about once a second: the snapshot under way has made progress.
+type SnapshotAdvanced struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotAdvanced) Reset() {
+	*x = SnapshotAdvanced{}
+	mi := &file_messages_actors_proto_msgTypes[158]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotAdvanced) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotAdvanced) ProtoMessage() {}
+
+func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[158]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
+func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+}
+
+// With an error, index is 0 if no snapshot was begun.
 type SnapshotTaken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -12040,7 +12115,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12052,7 +12127,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12065,7 +12140,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -12118,7 +12193,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12130,7 +12205,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12143,7 +12218,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -12209,7 +12284,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12221,7 +12296,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12234,7 +12309,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -12376,7 +12451,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12388,7 +12463,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12401,7 +12476,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -12445,7 +12520,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12457,7 +12532,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12470,7 +12545,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -12507,7 +12582,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12519,7 +12594,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12532,7 +12607,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -12575,7 +12650,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12587,7 +12662,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12600,7 +12675,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -12639,7 +12714,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12651,7 +12726,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12664,7 +12739,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -12730,7 +12805,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12742,7 +12817,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12755,7 +12830,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -12797,7 +12872,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12809,7 +12884,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12822,7 +12897,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -12858,7 +12933,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12870,7 +12945,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12883,7 +12958,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -12921,7 +12996,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12933,7 +13008,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12946,7 +13021,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -12994,7 +13069,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13006,7 +13081,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13019,7 +13094,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -13045,7 +13120,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13057,7 +13132,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13070,7 +13145,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -13097,7 +13172,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13109,7 +13184,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13122,7 +13197,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -13202,7 +13277,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13214,7 +13289,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13227,7 +13302,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -13282,7 +13357,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13294,7 +13369,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13307,7 +13382,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -13334,7 +13409,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13346,7 +13421,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13359,7 +13434,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -13387,7 +13462,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13399,7 +13474,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13412,7 +13487,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -13458,7 +13533,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13470,7 +13545,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13483,7 +13558,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -13673,7 +13748,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13685,7 +13760,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13698,7 +13773,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -13744,7 +13819,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13756,7 +13831,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13769,7 +13844,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -13962,7 +14037,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13974,7 +14049,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13987,7 +14062,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -14030,7 +14105,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14042,7 +14117,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14055,7 +14130,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -14101,7 +14176,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14113,7 +14188,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14126,7 +14201,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -14183,7 +14258,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14195,7 +14270,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14208,7 +14283,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -14238,7 +14313,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14250,7 +14325,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14263,7 +14338,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -14317,7 +14392,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14329,7 +14404,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14342,7 +14417,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -14394,7 +14469,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14406,7 +14481,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14419,7 +14494,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -14479,7 +14554,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14491,7 +14566,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14504,7 +14579,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -14572,7 +14647,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14584,7 +14659,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14597,7 +14672,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -14662,7 +14737,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14674,7 +14749,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14687,7 +14762,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -14737,7 +14812,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14749,7 +14824,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14762,7 +14837,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -14797,7 +14872,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14809,7 +14884,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14822,7 +14897,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15939,7 +16014,9 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\bsnapshot\x18\x04 \x01(\x04R\bsnapshot\",\n" +
 	"\rAttachCatalog\x12\x1b\n" +
 	"\tlog_first\x18\x01 \x01(\x04R\blogFirst\"\x0e\n" +
-	"\fTakeSnapshot\"\x95\x01\n" +
+	"\fTakeSnapshot\"\x0f\n" +
+	"\rHurrySnapshot\"\x12\n" +
+	"\x10SnapshotAdvanced\"\x95\x01\n" +
 	"\rSnapshotTaken\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12'\n" +
 	"\x05error\x18\x03 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
@@ -16194,7 +16271,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 193)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 195)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -16355,164 +16432,166 @@ var file_messages_actors_proto_goTypes = []any{
 	(*CatalogLoaded)(nil),            // 156: tiercel.v1.CatalogLoaded
 	(*AttachCatalog)(nil),            // 157: tiercel.v1.AttachCatalog
 	(*TakeSnapshot)(nil),             // 158: tiercel.v1.TakeSnapshot
-	(*SnapshotTaken)(nil),            // 159: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 160: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 161: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 162: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 163: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 164: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 165: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 166: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 167: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 168: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 169: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 170: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 171: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 172: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 173: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 174: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 175: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 176: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 177: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 178: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 179: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 180: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 181: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 182: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 183: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 184: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil),     // 185: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 186: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 187: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 188: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 189: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 190: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 191: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 192: tiercel.v1.InstallLicenseReply
-	nil,                              // 193: tiercel.v1.Error.DetailsEntry
-	nil,                              // 194: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 195: tiercel.v1.FileAttributes
-	(*CommandResult)(nil),            // 196: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 197: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 198: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 199: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 200: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 201: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 202: tiercel.v1.ChangeVersion
-	(*ChangeLink)(nil),               // 203: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 204: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 205: tiercel.v1.VersioningRow
-	(*LinkRef)(nil),                  // 206: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 207: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 208: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 209: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 210: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 211: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 212: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 213: tiercel.v1.Warning
-	(*EventPage)(nil),                // 214: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 215: tiercel.v1.JobRow
-	(*HistoryPoints)(nil),            // 216: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 217: tiercel.v1.Command
-	(*Settings)(nil),                 // 218: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 219: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 220: tiercel.v1.JobKind
-	(JobState)(0),                    // 221: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 222: tiercel.v1.TierRow
-	(*Election)(nil),                 // 223: tiercel.v1.Election
+	(*HurrySnapshot)(nil),            // 159: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),         // 160: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),            // 161: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 162: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 163: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 164: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 165: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 166: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 167: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 168: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 169: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 170: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 171: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 172: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 173: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 174: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 175: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 176: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 177: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 178: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 179: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 180: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 181: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 182: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 183: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 184: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 185: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 186: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil),     // 187: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 188: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 189: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 190: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 191: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 192: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 193: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 194: tiercel.v1.InstallLicenseReply
+	nil,                              // 195: tiercel.v1.Error.DetailsEntry
+	nil,                              // 196: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 197: tiercel.v1.FileAttributes
+	(*CommandResult)(nil),            // 198: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 199: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 200: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 201: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 202: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 203: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 204: tiercel.v1.ChangeVersion
+	(*ChangeLink)(nil),               // 205: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 206: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 207: tiercel.v1.VersioningRow
+	(*LinkRef)(nil),                  // 208: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 209: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 210: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 211: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 212: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 213: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 214: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 215: tiercel.v1.Warning
+	(*EventPage)(nil),                // 216: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 217: tiercel.v1.JobRow
+	(*HistoryPoints)(nil),            // 218: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 219: tiercel.v1.Command
+	(*Settings)(nil),                 // 220: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 221: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 222: tiercel.v1.JobKind
+	(JobState)(0),                    // 223: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 224: tiercel.v1.TierRow
+	(*Election)(nil),                 // 225: tiercel.v1.Election
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	193, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	195, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	195, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	197, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 6: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 7: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	196, // 8: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	197, // 9: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	198, // 10: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	198, // 8: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	199, // 9: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	200, // 10: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 11: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 12: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 13: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 14: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 15: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 16: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	195, // 17: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	197, // 17: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 18: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 19: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 20: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 21: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 22: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 23: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	195, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	197, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 25: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 26: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	199, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	201, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 28: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 29: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	200, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	202, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 31: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	201, // 32: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	202, // 33: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	203, // 32: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	204, // 33: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
 	4,   // 34: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	203, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	205, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 36: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 37: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	196, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	198, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 39: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 40: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 41: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	197, // 42: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	198, // 43: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	199, // 42: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	200, // 43: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 44: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 45: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 46: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	204, // 47: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	198, // 48: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	206, // 47: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	200, // 48: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 49: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 50: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
 	4,   // 51: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 52: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 53: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	205, // 54: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	197, // 55: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	207, // 54: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	199, // 55: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 56: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	206, // 57: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	207, // 58: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	208, // 57: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	209, // 58: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 59: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 60: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	208, // 61: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	198, // 62: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	210, // 61: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	200, // 62: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 63: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	209, // 64: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	211, // 64: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
 	4,   // 65: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
 	7,   // 66: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	210, // 67: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	211, // 68: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	198, // 69: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	212, // 70: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	212, // 67: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	213, // 68: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	200, // 69: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	214, // 70: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
 	58,  // 71: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	213, // 72: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	214, // 73: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	215, // 74: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	215, // 72: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	216, // 73: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	217, // 74: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
 	37,  // 75: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	189, // 76: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	191, // 76: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
 	4,   // 77: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
 	4,   // 78: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	216, // 79: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	218, // 79: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
 	4,   // 80: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	39,  // 81: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
 	4,   // 82: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
 	41,  // 83: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
 	7,   // 84: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
 	4,   // 85: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	217, // 86: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	219, // 86: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
 	4,   // 87: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	45,  // 88: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	196, // 89: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	210, // 90: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	198, // 89: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	212, // 90: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
 	58,  // 91: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	47,  // 92: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
 	4,   // 93: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
@@ -16520,7 +16599,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 95: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	51,  // 96: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
 	7,   // 97: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	204, // 98: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	206, // 98: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
 	4,   // 99: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
 	49,  // 100: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 101: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
@@ -16531,7 +16610,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	58,  // 106: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
 	7,   // 107: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	57,  // 108: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	213, // 109: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	215, // 109: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
 	4,   // 110: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
 	4,   // 111: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
 	7,   // 112: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
@@ -16556,13 +16635,13 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 131: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
 	4,   // 132: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
 	7,   // 133: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	218, // 134: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	220, // 134: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
 	4,   // 135: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	204, // 136: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	206, // 136: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
 	4,   // 137: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
 	7,   // 138: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
 	4,   // 139: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	212, // 140: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	214, // 140: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
 	4,   // 141: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
 	7,   // 142: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
 	47,  // 143: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
@@ -16570,25 +16649,25 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 145: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
 	4,   // 146: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
 	4,   // 147: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	219, // 148: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	221, // 148: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
 	4,   // 149: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
 	58,  // 150: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	212, // 151: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	214, // 151: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
 	94,  // 152: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
 	94,  // 153: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
 	4,   // 154: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
 	7,   // 155: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
 	96,  // 156: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
 	47,  // 157: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	194, // 158: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	196, // 158: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
 	96,  // 159: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
 	4,   // 160: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
 	4,   // 161: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
 	7,   // 162: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
 	101, // 163: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	212, // 164: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	214, // 164: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
 	58,  // 165: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	198, // 166: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	200, // 166: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 167: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
 	4,   // 168: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
 	7,   // 169: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
@@ -16610,14 +16689,14 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 185: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
 	4,   // 186: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
 	4,   // 187: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	220, // 188: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	222, // 188: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
 	4,   // 189: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
 	7,   // 190: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
 	117, // 191: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	215, // 192: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	217, // 192: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
 	112, // 193: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
 	4,   // 194: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	221, // 195: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	223, // 195: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
 	4,   // 196: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
 	4,   // 197: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
 	7,   // 198: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
@@ -16627,14 +16706,14 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 202: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
 	7,   // 203: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
 	124, // 204: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	198, // 205: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	200, // 205: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 206: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	222, // 207: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	224, // 207: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
 	4,   // 208: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	218, // 209: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	220, // 209: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
 	4,   // 210: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
 	7,   // 211: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	210, // 212: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	212, // 212: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
 	4,   // 213: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
 	4,   // 214: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
 	7,   // 215: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
@@ -16659,13 +16738,13 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 234: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
 	7,   // 235: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
 	145, // 236: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	211, // 237: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	213, // 237: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
 	4,   // 238: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
 	4,   // 239: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
 	7,   // 240: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
 	135, // 241: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
 	4,   // 242: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	217, // 243: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	219, // 243: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
 	4,   // 244: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
 	7,   // 245: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
 	4,   // 246: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
@@ -16673,9 +16752,9 @@ var file_messages_actors_proto_depIdxs = []int32{
 	7,   // 248: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
 	153, // 249: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
 	45,  // 250: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	217, // 251: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	219, // 251: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
 	7,   // 252: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	223, // 253: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	225, // 253: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
 	47,  // 254: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
 	4,   // 255: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
 	4,   // 256: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
@@ -16687,53 +16766,53 @@ var file_messages_actors_proto_depIdxs = []int32{
 	7,   // 262: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
 	4,   // 263: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
 	4,   // 264: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	174, // 265: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	176, // 265: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
 	4,   // 266: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
 	4,   // 267: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
 	7,   // 268: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
 	4,   // 269: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	178, // 270: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	180, // 270: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
 	24,  // 271: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
 	26,  // 272: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
 	28,  // 273: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
 	33,  // 274: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	181, // 275: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	184, // 276: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	183, // 275: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	186, // 276: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
 	138, // 277: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
 	143, // 278: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
 	146, // 279: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	186, // 280: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	188, // 280: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
 	31,  // 281: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
 	4,   // 282: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	180, // 283: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	182, // 283: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
 	25,  // 284: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
 	27,  // 285: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
 	29,  // 286: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
 	34,  // 287: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	182, // 288: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	185, // 289: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	184, // 288: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	187, // 289: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
 	140, // 290: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
 	144, // 291: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
 	147, // 292: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	187, // 293: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	189, // 293: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
 	32,  // 294: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
 	4,   // 295: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
 	4,   // 296: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
 	7,   // 297: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	183, // 298: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	204, // 299: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	185, // 298: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	206, // 299: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
 	4,   // 300: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
 	4,   // 301: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
 	7,   // 302: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	198, // 303: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	200, // 303: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 304: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
 	4,   // 305: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
 	7,   // 306: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	188, // 307: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	190, // 307: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
 	0,   // 308: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	219, // 309: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	190, // 310: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	213, // 311: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	221, // 309: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	192, // 310: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	215, // 311: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
 	4,   // 312: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
 	4,   // 313: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
 	7,   // 314: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
@@ -16758,7 +16837,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 	}
-	file_messages_actors_proto_msgTypes[176].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[178].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -16771,7 +16850,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[178].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[180].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -16790,7 +16869,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   193,
+			NumMessages:   195,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

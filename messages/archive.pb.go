@@ -231,11 +231,12 @@ func (x *ReadLogReply) GetApplied() uint64 {
 	return 0
 }
 
-// Archive -> log: a catalog snapshot at or above what is applied now; answered by
-// SnapshotTaken.
+// Archive -> log: a catalog snapshot that includes index (0: what is applied now); answered by SnapshotTaken. If one is
+// under way, the answer names that one, which may be older.
 type WantSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,6 +276,13 @@ func (x *WantSnapshot) GetHeader() *Header {
 		return x.Header
 	}
 	return nil
+}
+
+func (x *WantSnapshot) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
 }
 
 // Archive -> coordinator: the archive is complete up to index. Coordinator -> archive: please archive up to index soon.
@@ -335,6 +343,8 @@ func (x *JournalCovers) GetGeneration() uint64 {
 type PrepareBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Polls         bool                   `protobuf:"varint,2,opt,name=polls,proto3" json:"polls,omitempty"`     // the sender understands a reply with pending
+	Pending       uint64                 `protobuf:"varint,3,opt,name=pending,proto3" json:"pending,omitempty"` // from the previous reply; 0 in the first request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -376,14 +386,30 @@ func (x *PrepareBackup) GetHeader() *Header {
 	return nil
 }
 
+func (x *PrepareBackup) GetPolls() bool {
+	if x != nil {
+		return x.Polls
+	}
+	return false
+}
+
+func (x *PrepareBackup) GetPending() uint64 {
+	if x != nil {
+		return x.Pending
+	}
+	return 0
+}
+
 type PrepareBackupReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
-	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
-	ClusterId     string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Generation    uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error      *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Index      uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	Term       uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
+	ClusterId  string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	Generation uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Not 0: the snapshot makes progress, but is not complete; ask again. It is the index that the backup must include.
+	Pending       uint64 `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -456,6 +482,13 @@ func (x *PrepareBackupReply) GetClusterId() string {
 func (x *PrepareBackupReply) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
+	}
+	return 0
+}
+
+func (x *PrepareBackupReply) GetPending() uint64 {
+	if x != nil {
+		return x.Pending
 	}
 	return 0
 }
@@ -814,16 +847,19 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12.\n" +
 	"\aentries\x18\x03 \x03(\v2\x14.tiercel.v1.LogEntryR\aentries\x12\x18\n" +
-	"\aapplied\x18\x04 \x01(\x04R\aapplied\":\n" +
+	"\aapplied\x18\x04 \x01(\x04R\aapplied\"P\n" +
 	"\fWantSnapshot\x12*\n" +
-	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\"E\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"E\n" +
 	"\rJournalCovers\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"_\n" +
+	"generation\"\x8f\x01\n" +
 	"\rPrepareBackup\x12*\n" +
-	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:\"\x92\xf4\x18\x1e\b\x04\x12\x12PrepareBackupReply\x1a\x06backup\"\xd2\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x14\n" +
+	"\x05polls\x18\x02 \x01(\bR\x05polls\x12\x18\n" +
+	"\apending\x18\x03 \x01(\x04R\apending:\"\x92\xf4\x18\x1e\b\x04\x12\x12PrepareBackupReply\x1a\x06backup\"\xec\x01\n" +
 	"\x12PrepareBackupReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x14\n" +
@@ -833,7 +869,8 @@ const file_messages_archive_proto_rawDesc = "" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"s\n" +
+	"generation\x12\x18\n" +
+	"\apending\x18\a \x01(\x04R\apending\"s\n" +
 	"\x0fDescribeArchive\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:4\x92\xf4\x180\b\x04\x12\x14DescribeArchiveReply\x1a\x14describe the archive(\x01\"\xa9\x03\n" +
 	"\x14DescribeArchiveReply\x12*\n" +

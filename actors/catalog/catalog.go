@@ -19,7 +19,7 @@ type Config struct {
 	Path            string // of this actor, on every node
 	LogPath         string
 	CoordinatorPath string // receives the outcomes of commands that this node proposed
-	// ChunkBytes is how much of a snapshot is collected in one step. Writes wait for at most one step.
+	// ChunkBytes is how much of a snapshot is collected in one step beside writes, which wait for at most one step.
 	ChunkBytes int
 	// Loaded, if not nil, is called each time the state machine has been loaded. The simulator's checkers use it to
 	// inspect the catalog and the voters between messages.
@@ -78,10 +78,12 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 		c.onLookup(ctx, m)
 	case *messages.TakeSnapshot:
 		c.onTakeSnapshot(ctx)
-	case *chunkWritten:
-		c.onChunkWritten(ctx, m)
-	case *snapshotVerified:
-		c.onSnapshotVerified(ctx, m)
+	case *messages.HurrySnapshot:
+		c.onHurrySnapshot()
+	case *stepDone:
+		c.onStepDone(ctx, m)
+	case stepDue:
+		c.nextStep(ctx, m.snap)
 	case *messages.InstallSnapshot:
 		c.onInstallSnapshot(ctx, m)
 	case fetchDue:

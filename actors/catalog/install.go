@@ -101,7 +101,7 @@ func (c *Catalog) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 		c.installFailed(ctx, err)
 		return
 	}
-	f.lastReplyAt, f.busy = ctx.Now(), true
+	f.busy = true
 	fs, number := ctx.Runtime().FS(), f.number
 	ctx.Offload(func() any {
 		err := snapshot.WritePiece(fs, m.Index, m.Offset, m.Data)
@@ -114,7 +114,7 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 	if f == nil || m.number != f.number {
 		return
 	}
-	f.busy = false
+	f.lastReplyAt, f.busy = ctx.Now(), false // the time of this node's disk does not count against the sender
 	if m.err != nil {
 		c.installFailed(ctx, m.err)
 		return
@@ -164,7 +164,6 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	}
 	c.fetch = nil
 	if c.cat == nil || c.cat.Applied() < m.state.meta.Index {
-		c.abortSnapshot()
 		c.takeOver(ctx, m.state)
 		ctx.Log().Info("the state of the master was installed", "index", m.state.meta.Index, "from", f.req.Node)
 	}

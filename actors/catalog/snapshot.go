@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"time"
+
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
@@ -10,24 +12,41 @@ import (
 	"tiercel/store/snapshot"
 )
 
-// snapshotting is a snapshot in progress. Its chunks are written outside the mailbox while entries are applied.
+// The pace of a snapshot. While entries are being applied, it pauses after each step, to leave processor and disk to
+// clients. Otherwise, or if the log tells it to hurry, it runs at full speed.
+const (
+	pauseFactor     = 3 // a pause is this many times as long as the step before it
+	maxPause        = 50 * time.Millisecond
+	busyFor         = 100 * time.Millisecond // after an applied entry
+	fullSpeedChunks = 4                      // a step at full speed collects this many times Config.ChunkBytes
+	reportEvery     = time.Second            // between two SnapshotAdvanced
+)
+
+// snapshotting is a snapshot in progress. It is written and then read back in steps, outside the mailbox, while entries
+// are applied. While a step runs, only that step uses out, check and verified.
 type snapshotting struct {
-	to   *actor.PID
-	walk kv.Walk
-	meta snapshot.Meta
-	out  *snapshot.Writer
+	to       *actor.PID
+	walk     kv.Walk
+	meta     snapshot.Meta
+	out      *snapshot.Writer
+	check    *snapshot.Reader // nil until the file is complete
+	verified bool
+
+	hurried    bool
+	applied    uint64 // of the catalog after the previous step
+	busyUntil  time.Time
+	reportedAt time.Time
 }
 
-type chunkWritten struct {
-	snap *snapshotting
-	out  *snapshot.Writer
-	err  error
+func (s *snapshotting) paced(now time.Time) bool { return !s.hurried && now.Before(s.busyUntil) }
+
+type stepDone struct {
+	snap         *snapshotting
+	began, ended time.Time
+	err          error
 }
 
-type snapshotVerified struct {
-	snap *snapshotting
-	err  error
-}
+type stepDue struct{ snap *snapshotting }
 
 func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 	if c.cat == nil || c.snap != nil || c.cat.Applied() <= c.meta.Index {
@@ -41,50 +60,74 @@ func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 		ctx.Runtime().Halt(err)
 		return
 	}
-	s := &snapshotting{to: ctx.Sender(), walk: c.ix.Snapshot()}
+	s := &snapshotting{to: ctx.Sender(), walk: c.ix.Snapshot(), applied: c.cat.Applied(), reportedAt: ctx.Now()}
 	s.meta = snapshot.Meta{
 		Index: c.cat.Applied(), Term: c.term, Conf: conf,
 		StateHash: c.cat.StateHash(), ClusterVersion: c.cat.Cluster().GetClusterVersion(),
 	}
 	c.snap = s
-	fs := ctx.Runtime().FS()
-	ctx.Offload(func() any {
-		out, err := snapshot.Create(fs, s.meta)
-		return &chunkWritten{snap: s, out: out, err: err}
-	})
+	c.nextStep(ctx, s)
 }
 
-func (c *Catalog) onChunkWritten(ctx *runtime.Context, m *chunkWritten) {
-	if m.snap != c.snap {
+func (c *Catalog) onHurrySnapshot() {
+	if c.snap != nil {
+		c.snap.hurried = true
+	}
+}
+
+func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
+	if s != c.snap {
 		return
 	}
-	s := c.snap
-	if m.out != nil {
-		s.out = m.out
+	rt, began, bytes := ctx.Runtime(), ctx.Now(), c.cfg.ChunkBytes
+	if !s.paced(began) {
+		bytes *= fullSpeedChunks
 	}
-	if m.err != nil {
-		c.finish(ctx, m.err)
-		return
+	var pairs []kv.Pair
+	if s.out != nil {
+		pairs = s.walk.Next(bytes)
 	}
-	out, fs := s.out, ctx.Runtime().FS()
-	if pairs := s.walk.Next(c.cfg.ChunkBytes); pairs != nil {
-		ctx.Offload(func() any { return &chunkWritten{snap: s, err: out.WriteChunk(pairs)} })
-		return
-	}
-	index := s.meta.Index
 	ctx.Offload(func() any {
-		if err := out.Finish(); err != nil {
-			return &snapshotVerified{snap: s, err: err}
+		var err error
+		switch {
+		case s.out == nil:
+			s.out, err = snapshot.Create(rt.FS(), s.meta)
+		case pairs != nil:
+			err = s.out.WriteChunk(pairs)
+		case s.check == nil:
+			s.check, err = snapshot.VerifyInSteps(rt.FS(), s.meta.Index), s.out.Finish()
+		default:
+			s.verified, err = s.check.Next()
 		}
-		_, err := snapshot.Verify(fs, index)
-		return &snapshotVerified{snap: s, err: err}
+		return &stepDone{snap: s, began: began, ended: rt.Now(), err: err}
 	})
 }
 
-func (c *Catalog) onSnapshotVerified(ctx *runtime.Context, m *snapshotVerified) {
-	if m.snap == c.snap {
+func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
+	s, now := m.snap, ctx.Now()
+	switch {
+	case s != c.snap:
+		return
+	case c.meta.Index > s.meta.Index:
+		c.finish(ctx, model.Errorf(model.CodeUnavailable, "snapshot", "a newer one was installed meanwhile"))
+		return
+	case m.err != nil || s.verified:
 		c.finish(ctx, m.err)
+		return
 	}
+	if now.Sub(s.reportedAt) >= reportEvery {
+		s.reportedAt = now
+		ctx.Send(s.to, &messages.SnapshotAdvanced{})
+	}
+	if applied := c.cat.Applied(); applied != s.applied {
+		s.applied, s.busyUntil = applied, now.Add(busyFor)
+	}
+	// The time that m has waited in the mailbox counts as part of the pause.
+	if pause := min(pauseFactor*m.ended.Sub(m.began), maxPause) - now.Sub(m.ended); pause > 0 && s.paced(now) {
+		ctx.After(pause, stepDue{s})
+		return
+	}
+	c.nextStep(ctx, s)
 }
 
 // finish reports to the log and keeps the newest two snapshots.
@@ -107,8 +150,13 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 			return nil
 		})
 	} else if s.out != nil {
-		out := s.out
-		ctx.Offload(func() any { _ = out.Abort(); return nil })
+		ctx.Offload(func() any {
+			if s.check != nil {
+				s.check.Close()
+			}
+			_ = s.out.Abort()
+			return nil
+		})
 	}
 	ctx.Send(s.to, reply)
 }

@@ -1,9 +1,12 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -50,21 +53,23 @@ func (l *Log) onWantSnapshot(ctx *runtime.Context, m *messages.WantSnapshot) {
 	if l.node == nil {
 		return // the sender repeats its request
 	}
-	if newest := l.storage.newest; newest.GetIndex() >= l.applied && newest.GetIndex() > 0 && !l.snapshotting {
+	if newest := l.storage.newest; newest.GetIndex() >= cmp.Or(m.Index, l.applied, 1) {
 		ctx.Reply(&messages.SnapshotTaken{Index: newest.GetIndex(), Term: newest.GetTerm()})
 		return
 	}
+	if !slices.ContainsFunc(l.snapshotWaiters, ctx.Sender().Equal) {
+		l.snapshotWaiters = append(l.snapshotWaiters, ctx.Sender())
+	}
 	// A snapshot under way may have begun too early for this request. Then the sender repeats it.
-	l.snapshotWaiters = append(l.snapshotWaiters, ctx.Sender())
-	l.storage.wanted = true
-	l.maybeSnapshot(ctx)
+	if !l.snapshotting {
+		l.storage.wanted = true
+		l.maybeSnapshot(ctx)
+	}
 }
 
-// answerWaiters tells all actors that wait for a snapshot that it was taken, or failed.
-func (l *Log) answerWaiters(ctx *runtime.Context, m *messages.SnapshotTaken) {
-	askers := l.snapshotWaiters
-	l.snapshotWaiters = nil
-	for _, to := range askers {
+// tellWaiters passes a snapshot's progress or outcome on to all actors that wait for it.
+func (l *Log) tellWaiters(ctx *runtime.Context, m proto.Message) {
+	for _, to := range l.snapshotWaiters {
 		ctx.Send(to, m)
 	}
 }

@@ -84,6 +84,7 @@ type Log struct {
 	snapshotRows    uint64 // of the catalog at its newest snapshot; 0 before the first since the start
 	bytesSinceSnap  int64
 	snapshotting    bool
+	hurried         bool         // the catalog was told to hurry with the snapshot under way
 	previous        uint64       // index of the snapshot before the newest
 	snapshotWaiters []*actor.PID // get the outcome of the next snapshot
 
@@ -93,8 +94,8 @@ type Log struct {
 	leaderless leaderless
 	silence    silence
 	loneVoter  loneVoter
-	install    *installing  // a snapshot that the catalog is fetching, or nil
-	standby    standbyState // as last reported to the coordinator
+	install    *raftpb.Message // the leader's snapshot that the catalog is fetching, or nil
+	standby    standbyState    // as last reported to the coordinator
 
 	succession succession
 }
@@ -148,6 +149,8 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 		l.onEntriesRead(ctx, m)
 	case *messages.EntriesApplied:
 		l.onApplied(ctx, m)
+	case *messages.SnapshotAdvanced:
+		l.tellWaiters(ctx, m)
 	case *messages.SnapshotTaken:
 		l.onSnapshotTaken(ctx, m)
 	case *messages.SnapshotInstalled:

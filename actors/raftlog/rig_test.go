@@ -61,6 +61,7 @@ type member struct {
 	now      state
 	behind   bool // loaded, and has applied nothing since
 	mute     bool // applies without saying so
+	hurried  int  // how often its catalog was told to hurry
 	broken   int  // installations of snapshots that fail
 	unheard  int  // questions for and installations of snapshots that are never answered
 	received []proto.Message
@@ -173,6 +174,8 @@ func (m *member) catalog(ctx *runtime.Context, msg any) {
 		ctx.Reply(m.standing())
 	case *messages.ApplyEntries:
 		m.apply(ctx, x)
+	case *messages.HurrySnapshot:
+		m.hurried++
 	case *messages.TakeSnapshot:
 		if m.unheard > 0 {
 			m.unheard--

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -19,17 +18,25 @@ import (
 type truncated struct{ err error }
 
 // maybeSnapshot makes the catalog take a snapshot if the log has grown enough, or if a follower needs a newer one.
+// It hurries a snapshot under way if a follower waits, or if the log that a restart must apply grows too long.
 func (l *Log) maybeSnapshot(ctx *runtime.Context) {
+	if l.snapshotting && !l.hurried && (l.storage.wanted || l.bytesSinceSnap >= l.snapshotEvery()/hurryDivisor) {
+		l.hurried = true
+		ctx.Send(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.HurrySnapshot{})
+	}
 	if l.snapshotting || !l.attached || l.node == nil || l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted {
 		return
 	}
 	if l.applied <= l.storage.newest.GetIndex() {
 		return
 	}
-	l.snapshotting, l.storage.wanted = true, false
+	l.snapshotting, l.hurried, l.storage.wanted = true, false, false
 	l.bytesSinceSnap = 0
 	ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.TakeSnapshot{})
 }
+
+// hurryDivisor divides the distance between two snapshots. A snapshot is paced until the log has grown by that much.
+const hurryDivisor = 2
 
 // rowsPerInterval is the largest catalog that gets a snapshot after each SnapshotEveryBytes of log.
 const rowsPerInterval = 2_000_000
@@ -47,7 +54,8 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	if l.node == nil {
 		return // this actor was restarted since; the catalog reports its position again
 	}
-	l.answerWaiters(ctx, m)
+	l.tellWaiters(ctx, m)
+	l.snapshotWaiters = nil
 	conf := &raftpb.ConfState{}
 	err := m.Error.Err("snapshot")
 	if err == nil {
@@ -77,17 +85,9 @@ func (l *Log) onTruncated(ctx *runtime.Context, m *truncated) {
 	}
 }
 
-// installing is a leader's snapshot that the catalog is fetching.
-type installing struct {
-	m     *raftpb.Message
-	since time.Time
-}
-
-// installTimeout limits the time for one snapshot. After that Raft sends another one.
-const installTimeout = 10 * time.Minute
-
 // beginInstall makes the catalog fetch the snapshot that a message of the leader refers to. It returns false if Raft
-// can handle the message at once. Only one snapshot is fetched at a time; the leader repeats later ones.
+// can handle the message at once. Only one snapshot is fetched at a time; the leader repeats later ones. There is
+// no time limit: the catalog reports a download that stands still.
 func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 	meta := m.GetSnapshot().GetMetadata()
 	if m.GetTerm() < l.term || meta.GetIndex() <= l.committed {
@@ -100,7 +100,7 @@ func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 	if err != nil {
 		return true
 	}
-	l.install = &installing{m: m, since: ctx.Now()}
+	l.install = m
 	ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.InstallSnapshot{
 		Node: string(l.peers.nodes[m.GetFrom()]), Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: conf,
 	})
@@ -110,12 +110,12 @@ func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 // onSnapshotInstalled gives Raft the leader's message when the catalog has the snapshot, or tells the leader that this
 // failed.
 func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInstalled) {
-	if l.install == nil || l.install.m.GetSnapshot().GetMetadata().GetIndex() != m.Index {
+	if l.install == nil || l.install.GetSnapshot().GetMetadata().GetIndex() != m.Index {
 		return
 	}
 	if err := m.Error.Err("install snapshot"); err != nil {
 		if m.ReplacedFrom != 0 && l.history.spare {
-			l.giveUp(ctx, string(l.peers.nodes[l.install.m.GetFrom()]), err.Error(), m.ReplacedFrom)
+			l.giveUp(ctx, string(l.peers.nodes[l.install.GetFrom()]), err.Error(), m.ReplacedFrom)
 			return
 		}
 		l.history.replaced = l.history.replaced || m.ReplacedFrom != 0
@@ -128,7 +128,7 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 	l.previous = m.Index
 	// Raft refuses the message if the leader has changed meanwhile. Then the catalog is ahead of this log, by committed
 	// entries.
-	l.stepRaft(in.m)
+	l.stepRaft(in)
 	l.advanceAll(ctx)
 }
 
@@ -139,8 +139,8 @@ func (l *Log) installFailed(ctx *runtime.Context, err error) {
 	}
 	l.install = nil
 	ctx.Log().Warn("a snapshot of the master could not be installed; requesting another", "error", err)
-	ctx.Send(ctx.Runtime().Peer(l.peers.nodes[in.m.GetFrom()], l.cfg.Path), &messages.SnapshotRefused{
-		From: l.cfg.RaftID, Index: in.m.GetSnapshot().GetMetadata().GetIndex(), Error: messages.FromError(err),
+	ctx.Send(ctx.Runtime().Peer(l.peers.nodes[in.GetFrom()], l.cfg.Path), &messages.SnapshotRefused{
+		From: l.cfg.RaftID, Index: in.GetSnapshot().GetMetadata().GetIndex(), Error: messages.FromError(err),
 	})
 }
 
@@ -160,12 +160,8 @@ func (l *Log) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 // reference.
 const snapshotTimeout = 5 * time.Second
 
-// watchSnapshots gives up snapshots that take too long, in both directions.
+// watchSnapshots makes Raft probe the followers that have not confirmed a snapshot in time.
 func (l *Log) watchSnapshots(ctx *runtime.Context) {
-	if in := l.install; in != nil && ctx.Now().Sub(in.since) > installTimeout {
-		l.installFailed(ctx,
-			model.Errorf(model.CodeDeadlineExceeded, "install snapshot", "it took more than %v", installTimeout))
-	}
 	if len(l.peers.sent) == 0 {
 		return
 	}

@@ -97,3 +97,16 @@ func TestLog_WhoWantsASnapshotHearsOfOneThatHasAllOfNow(t *testing.T) {
 	}
 	assert.Len(t, m.snapshots, 2)
 }
+
+func TestLog_HurriesASnapshotWhenTheLogBehindItGrowsLong(t *testing.T) {
+	r := newRig(t, 1, 1, 1, func(m *member) { m.every, m.unheard = 100*entryOverheadBytes, 1 })
+	m := r.leader()
+	for range 2 {
+		m.ask(&messages.WantSnapshot{})
+		r.proposeMany(1)
+	}
+	require.Zero(t, m.unheard, "no snapshot is under way")
+	assert.Zero(t, m.hurried)
+	r.proposeMany(100)
+	assert.Equal(t, 1, m.hurried, "it is not hurried")
+}

@@ -202,3 +202,35 @@ func TestStory_ANewMasterJournalsWhatTheOldOneLeftAtOnce(t *testing.T) {
 	require.Nil(t, r.Error)
 	assert.GreaterOrEqual(t, r.JournalIndex, late, "%v", r)
 }
+
+// A slow disk stands in for a large catalog.
+func TestStory_CheckpointAndBackupWaitForASlowSnapshotWhileTheJournalGoesOn(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 990, Nodes: 1, Still: true})
+	for n := range 200 {
+		p.sendTier(fmt.Sprintf("/models%s/%d", strings.Repeat("/directory", 80), n), fmt.Sprint(n), model.TierCritical)
+	}
+	p.answered(200)
+	p.journaled()
+	p.host.node.SlowDisk(100*time.Millisecond, time.Hour)
+	world, from := p.story.world, p.host.catalog.Applied()
+	for n := 0; p.archive().CheckpointIndex <= from; n++ {
+		require.Less(t, n, 100, "no checkpoint is completed")
+		put := p.put("/models/a", fmt.Sprint("a", n), nil)
+		require.Nil(t, put.Error)
+		world.Run(3 * time.Second)
+		require.Empty(t, p.archive().Failure, "the archive gives up")
+		require.GreaterOrEqual(t, p.archive().JournalIndex, put.Row.Version, "the journal stands still")
+	}
+
+	began, acknowledged := world.Elapsed(), p.put("/models/b", "b", nil).Row.Version
+	made := &messages.PrepareBackupReply{}
+	for made.Index == 0 {
+		made = ask[*messages.PrepareBackupReply](p, gatewayPath,
+			&messages.PrepareBackup{Header: p.header(), Polls: true, Pending: made.Pending})
+		require.Nil(t, made.Error, "the backup gives up")
+		require.Less(t, world.Elapsed()-began, 5*time.Minute, "the backup never ends")
+		require.Nil(t, p.put("/models/b", fmt.Sprint(world.Elapsed()), nil).Error)
+	}
+	assert.GreaterOrEqual(t, made.Index, acknowledged)
+	assert.Greater(t, world.Elapsed()-began, 30*time.Second, "the snapshot is too fast for this story")
+}

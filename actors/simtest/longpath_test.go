@@ -38,7 +38,8 @@ func TestStory_LongPathsSurviveCompactionAndRecovery(t *testing.T) {
 	p.answered(1)
 	row, _ := p.host.catalog.Stat(clientTenant, longPath(0))
 	first, kept := row.Extents[0].Volume, map[string]string{longPath(0): "kept"}
-	for range 4 { // until every open volume has been full
+	for n := 0; p.volumes()[first] != nil && p.volumes()[first].State == messages.VolumeState_OPEN; n++ {
+		require.Less(t, n, 40, "the volume never gets full")
 		p.fill(40, model.TierCritical, kept)
 		p.story.world.Run(2 * time.Second)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
 	"strconv"
 	"time"
 
@@ -40,6 +42,12 @@ func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progre
 	ctx, w := newWatch(ctx, c.timeout)
 	defer w.stop()
 	k := &call{op: "backup", method: http.MethodGet, path: "/cluster/backup"}
+	// The server sends interim responses while its snapshot makes progress.
+	k.header = http.Header{"Prefer": {"processing"}}
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
+		w.moved()
+		return nil
+	}})
 	resp, err := c.send(ctx, k)
 	if err != nil {
 		return err

@@ -1,11 +1,16 @@
 package tiercel
 
 import (
+	"bufio"
 	"bytes"
+	"context"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -66,4 +71,32 @@ func TestBackup_RefusesWhatIsNoBackup(t *testing.T) {
 	require.NoError(t, err)
 	_, err = c.Backup(t.Context(), &memory{}, func(int64) {})
 	assert.Equal(t, model.CodeInternal, model.CodeOf(err))
+}
+
+func TestBackup_WaitsWhileTheServerReportsProgress(t *testing.T) {
+	serve := func(conn net.Conn) {
+		defer conn.Close()
+		r, err := http.ReadRequest(bufio.NewReader(conn))
+		if err != nil || r.Header.Get("Prefer") != "processing" {
+			return
+		}
+		for range 20 {
+			sleep(context.Background(), DefaultTimeout/2)
+			io.WriteString(conn, "HTTP/1.1 102 Processing\r\n\r\n")
+		}
+		io.WriteString(conn, "HTTP/1.1 200 OK\r\nX-Backup-Index: 7\r\nContent-Length: 1\r\n\r\nx")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		c, err := New(Options{Server: "node:1"})
+		require.NoError(t, err)
+		defer c.Close()
+		c.http.Transport = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go serve(far)
+			return near, nil
+		}}
+		made, err := c.Backup(t.Context(), &memory{}, func(int64) {})
+		require.NoError(t, err)
+		assert.EqualValues(t, 7, made.Index)
+	})
 }

@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
-	"tiercel/store/kv"
 	"tiercel/store/vfs"
 )
 
@@ -73,7 +72,7 @@ func WritePiece(fsys vfs.FS, index, offset uint64, data []byte) error {
 func Adopt(fsys vfs.FS, index uint64) error {
 	const op = "adopt snapshot"
 	name := fetchedName(index)
-	if _, err := loadFile(fsys, name, index, func([]kv.Pair) error { return nil }); err != nil {
+	if _, err := loadFile(fsys, name, index, nil); err != nil {
 		return err
 	}
 	f, err := fsys.Open(name)

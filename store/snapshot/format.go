@@ -147,51 +147,47 @@ func appendPair(buf []byte, p kv.Pair) []byte {
 	return append(buf, p.Value...)
 }
 
-// unpackChunk verifies limits and returns the pairs of a chunk's payload, and its unpacked bytes. It reuses raw if it
-// is large enough.
-func unpackChunk(payload, raw []byte) (pairs []kv.Pair, unpacked []byte, err error) {
+// unpackChunk verifies limits, calls visit for each pair of a chunk's payload, and returns the unpacked bytes. It
+// reuses raw if it is large enough. Key and value point into the unpacked bytes.
+func unpackChunk(payload, raw []byte, visit func(key, value []byte) error) ([]byte, error) {
 	if len(payload) < chunkHeader {
-		return nil, nil, errChunkForm
+		return nil, errChunkForm
 	}
 	count, size := le.Uint32(payload), le.Uint32(payload[4:])
 	n, err := s2.DecodedLen(payload[chunkHeader:])
 	if err != nil || n != int(size) || n > maxChunkBytes || uint64(count)*2 > uint64(n) {
-		return nil, nil, errChunkForm
+		return nil, errChunkForm
 	}
-	unpacked, err = s2.Decode(raw, payload[chunkHeader:])
+	unpacked, err := s2.Decode(raw, payload[chunkHeader:])
 	if err != nil {
-		return nil, nil, errChunkForm
+		return nil, errChunkForm
 	}
-	pairs = make([]kv.Pair, 0, count)
-	for p := unpacked; len(p) > 0; {
-		var pair kv.Pair
-		if pair, p, err = cutPair(p); err != nil {
-			return nil, nil, err
+	p := unpacked
+	for range count {
+		var key, value []byte
+		if key, p, err = cutField(p); err != nil {
+			return nil, err
 		}
-		pairs = append(pairs, pair)
+		if value, p, err = cutField(p); err != nil {
+			return nil, err
+		}
+		if err := visit(key, value); err != nil {
+			return nil, err
+		}
 	}
-	if len(pairs) != int(count) {
-		return nil, nil, errChunkForm
+	if len(p) > 0 {
+		return nil, errChunkForm
 	}
-	return pairs, unpacked, nil
+	return unpacked, nil
 }
 
-// cutPair takes the first pair off p. Key and value share one allocation, and
-// none with other pairs: a pair that is dropped later frees its memory.
-func cutPair(p []byte) (kv.Pair, []byte, error) {
-	key, n := binary.Uvarint(p)
-	if n <= 0 || key > uint64(len(p)-n) {
-		return kv.Pair{}, nil, errChunkForm
+// cutField takes a key or a value off the start of p.
+func cutField(p []byte) (field, rest []byte, err error) {
+	length, n := binary.Uvarint(p)
+	if n <= 0 || length > uint64(len(p)-n) {
+		return nil, nil, errChunkForm
 	}
-	keyAt := n
-	value, m := binary.Uvarint(p[keyAt+int(key):])
-	valueAt := keyAt + int(key) + m
-	if m <= 0 || value > uint64(len(p)-valueAt) {
-		return kv.Pair{}, nil, errChunkForm
-	}
-	end := valueAt + int(value)
-	both := string(p[keyAt:keyAt+int(key)]) + string(p[valueAt:end])
-	return kv.Pair{Key: both[:key], Value: both[key:]}, p[end:], nil
+	return p[n:][:length], p[n:][length:], nil
 }
 
 // FirstIndex is the index of a founder's first snapshot, which is empty and names the founder as the only voter.

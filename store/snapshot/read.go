@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,63 +47,107 @@ func IsFile(fsys vfs.FS, name string) bool {
 // anyIndex makes loadFile accept a snapshot of any index.
 const anyIndex = 1<<64 - 1
 
+// loadFile only verifies the file if fn is nil.
 func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) (Meta, error) {
-	const op = "load snapshot"
-	f, err := fsys.OpenReadOnly(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return Meta{}, model.Errorf(model.CodeNotFound, op, "there is no %s", name)
+	r := Reader{fs: fsys, name: name, index: index, fn: fn}
+	for {
+		if done, err := r.Next(); err != nil {
+			return Meta{}, err
+		} else if done {
+			return r.meta, nil
+		}
 	}
-	if err != nil {
-		return Meta{}, files.Unavailable(err, op, "%s cannot be opened", name)
-	}
-	size, err := f.Size()
-	if err != nil {
-		return Meta{}, errors.Join(files.Unavailable(err, op, "%s cannot be measured", name), f.Close())
-	}
-	r := reader{window: files.NewWindow(f, size), hash: xxhash.New(), fn: fn}
-	meta, err := r.read()
-	closeErr := f.Close()
-	var callback fnError
-	switch {
-	case errors.As(err, &callback):
-		return Meta{}, callback.error
-	case files.IsReadFailure(err):
-		return Meta{}, files.Unavailable(err, op, "%s cannot be read at byte %d", name, r.offset)
-	case err == nil && index != anyIndex && meta.Index != index:
-		err = fmt.Errorf("it holds the state at %d", meta.Index)
-	}
-	if err != nil {
-		return Meta{}, model.Errorf(model.CodeCorrupt, op,
-			"%s is damaged at byte %d; set it aside and use an older one: %w", name, r.offset, err)
-	}
-	if closeErr != nil {
-		return Meta{}, files.Unavailable(closeErr, op, "%s cannot be closed", name)
-	}
-	return meta, nil
 }
 
 // Verify reads a snapshot to its end and returns an error if it is damaged.
-func Verify(fsys vfs.FS, index uint64) (Meta, error) {
-	return Load(fsys, index, func([]kv.Pair) error { return nil })
+func Verify(fsys vfs.FS, index uint64) (Meta, error) { return Load(fsys, index, nil) }
+
+// VerifyInSteps returns a Reader that does the work of Verify. It opens the file in its first step.
+func VerifyInSteps(fsys vfs.FS, index uint64) *Reader {
+	return &Reader{fs: fsys, name: fileName(index), index: index}
 }
 
 // fnError marks an error of the caller's function.
 type fnError struct{ error }
 
-// reader walks the blocks of a snapshot.
-type reader struct {
+// Reader walks the blocks of a snapshot. It is used by one goroutine at a time.
+type Reader struct {
+	fs    vfs.FS
+	name  string
+	index uint64
+	fn    func([]kv.Pair) error
+
+	file   vfs.File
 	window *files.Window
-	hash   *xxhash.Digest
-	fn     func([]kv.Pair) error
+	hash   xxhash.Digest
+	meta   Meta
 	offset int64
 	raw    []byte
 
-	last          string
+	last          []byte // key
 	pairs, chunks uint64
 }
 
+const opLoad = "load snapshot"
+
+// Next verifies one block. When it returns done or an error, the file is closed, and Next must not be called again.
+func (r *Reader) Next() (done bool, err error) {
+	if r.window == nil {
+		err = r.open()
+	}
+	if err == nil {
+		done, err = r.read()
+		err = r.explain(err)
+	}
+	if done || err != nil {
+		r.Close()
+	}
+	return done, err
+}
+
+// Close ends the reading early. It does nothing if the file is not open.
+func (r *Reader) Close() {
+	if r.file != nil {
+		_ = r.file.Close() // nothing was written
+		r.file = nil
+	}
+}
+
+func (r *Reader) open() error {
+	f, err := r.fs.OpenReadOnly(r.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return model.Errorf(model.CodeNotFound, opLoad, "there is no %s", r.name)
+	}
+	if err != nil {
+		return files.Unavailable(err, opLoad, "%s cannot be opened", r.name)
+	}
+	r.file = f
+	size, err := f.Size()
+	if err != nil {
+		return files.Unavailable(err, opLoad, "%s cannot be measured", r.name)
+	}
+	r.window = files.NewWindow(f, size)
+	return nil
+}
+
+// explain gives an error of read its code, the file's name and the offset.
+func (r *Reader) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	var callback fnError
+	switch {
+	case errors.As(err, &callback):
+		return callback.error
+	case files.IsReadFailure(err):
+		return files.Unavailable(err, opLoad, "%s cannot be read at byte %d", r.name, r.offset)
+	}
+	return model.Errorf(model.CodeCorrupt, opLoad,
+		"%s is damaged at byte %d; set it aside and use an older one: %w", r.name, r.offset, err)
+}
+
 // block returns the payload of the next block, verified.
-func (r *reader) block() (magic uint32, payload []byte, err error) {
+func (r *Reader) block() (magic uint32, payload []byte, err error) {
 	p, err := r.window.Need(r.offset, blockHeader)
 	if err != nil {
 		return 0, nil, files.ReadFailure(err)
@@ -123,59 +168,61 @@ func (r *reader) block() (magic uint32, payload []byte, err error) {
 	return magic, p[blockHeader:], nil
 }
 
-func (r *reader) read() (Meta, error) {
+// read handles the next block, and reports whether it was the last.
+func (r *Reader) read() (last bool, err error) {
 	magic, payload, err := r.block()
-	if err == nil && magic != headerMagic {
+	switch {
+	case err != nil:
+	case magic == headerMagic && r.offset == 0:
+		r.hash.Reset()
+		r.meta, err = decodeMeta(payload)
+	case magic == chunkMagic && r.offset > 0:
+		err = r.chunk(payload)
+	case magic == trailerMagic && r.offset > 0:
+		return true, r.trailer(payload)
+	default:
 		err = errBlockMagic
 	}
-	if err != nil {
-		return Meta{}, err
-	}
-	meta, err := decodeMeta(payload)
-	if err != nil {
-		return Meta{}, err
-	}
-	for {
+	if err == nil {
 		r.offset += int64(blockHeader + len(payload))
-		if magic, payload, err = r.block(); err != nil {
-			return meta, err
-		}
-		switch magic {
-		case chunkMagic:
-			err = r.chunk(payload)
-		case trailerMagic:
-			return meta, r.trailer(payload)
-		default:
-			err = errBlockMagic
-		}
-		if err != nil {
-			return meta, err
-		}
 	}
+	return false, err
 }
 
-func (r *reader) chunk(payload []byte) error {
-	pairs, raw, err := unpackChunk(payload, r.raw)
+func (r *Reader) chunk(payload []byte) error {
+	var pairs []kv.Pair
+	if r.fn != nil {
+		pairs = make([]kv.Pair, 0, r.pairs/max(1, r.chunks)*9/8) // a little more than the chunks so far had
+	}
+	raw, err := unpackChunk(payload, r.raw, func(key, value []byte) error {
+		if r.pairs > 0 && bytes.Compare(key, r.last) <= 0 {
+			return errChunkOrder
+		}
+		r.last = append(r.last[:0], key...)
+		r.pairs++
+		if r.fn != nil {
+			// Key and value share one allocation, and none with other pairs: a dropped pair frees its memory.
+			both := string(key) + string(value)
+			pairs = append(pairs, kv.Pair{Key: both[:len(key)], Value: both[len(key):]})
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
 	r.raw = raw[:cap(raw)]
 	_, _ = r.hash.Write(raw) // never fails
-	for i := range pairs {
-		if r.pairs > 0 && pairs[i].Key <= r.last {
-			return errChunkOrder
-		}
-		r.last = pairs[i].Key
-		r.pairs++
-	}
 	r.chunks++
+	if r.fn == nil {
+		return nil
+	}
 	if err := r.fn(pairs); err != nil {
 		return fnError{err}
 	}
 	return nil
 }
 
-func (r *reader) trailer(payload []byte) error {
+func (r *Reader) trailer(payload []byte) error {
 	switch {
 	case len(payload) != trailerBytes:
 		return errBlockLength
@@ -186,6 +233,8 @@ func (r *reader) trailer(payload []byte) error {
 		return errors.New("the file does not match its checksum")
 	case r.offset+int64(blockHeader+len(payload)) != r.window.Size:
 		return errors.New("there is more after its end")
+	case r.index != anyIndex && r.meta.Index != r.index:
+		return fmt.Errorf("it holds the state at %d", r.meta.Index)
 	}
 	return nil
 }

@@ -3,11 +3,11 @@ package snapshot
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -202,6 +202,8 @@ func splitBlocks(whole string) []string {
 }
 
 func TestSnapshot_FailuresOfTheDiskAreCoded(t *testing.T) {
+	noise := make([]byte, vfs.WritebackFrom) // a chunk that is written at once
+	rand.NewChaCha8([32]byte{}).Read(noise)
 	for _, c := range []struct {
 		rule vfs.FaultRule
 		code model.Code
@@ -215,7 +217,7 @@ func TestSnapshot_FailuresOfTheDiskAreCoded(t *testing.T) {
 		{vfs.FaultRule{Op: vfs.FaultSyncDir}, model.CodeUnavailable},
 	} {
 		fsys := vfs.NewFaultFS(vfs.NewMemFS(1), 1, c.rule)
-		storetest.AssertCode(t, c.code, takeSnapshot(fsys, 1, pairsOf(10)))
+		storetest.AssertCode(t, c.code, takeSnapshot(fsys, 1, pairsOf(10), []kv.Pair{{Key: "z", Value: string(noise)}}))
 		assert.Equal(t, 1, fsys.Hits())
 		fsys.Clear()
 		require.NoError(t, takeSnapshot(fsys, 1, pairsOf(10)))
@@ -279,20 +281,22 @@ func FuzzSnapshotDecoder(f *testing.F) {
 		f.Add([]byte(b)[blockHeader:])
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		r := reader{
-			window: files.NewWindow(bytes.NewReader(p), int64(len(p))), hash: xxhash.New(),
-			fn: func([]kv.Pair) error { return nil },
+		r := Reader{
+			window: files.NewWindow(bytes.NewReader(p), int64(len(p))), fn: func([]kv.Pair) error { return nil },
 		}
-		_, _ = r.read()
+		for {
+			if done, err := r.Next(); done || err != nil {
+				break
+			}
+		}
 		// And what stands behind the checksums.
-		if pairs, raw, err := unpackChunk(p, nil); err == nil {
-			var again []byte
-			for _, pair := range pairs {
-				again = appendPair(again, pair)
-			}
-			if len(again) > len(raw) {
-				t.Fatal("the pairs are more than what was unpacked")
-			}
+		var again []byte
+		raw, err := unpackChunk(p, nil, func(key, value []byte) error {
+			again = appendPair(again, kv.Pair{Key: string(key), Value: string(value)})
+			return nil
+		})
+		if err == nil && len(again) > len(raw) {
+			t.Fatal("the pairs are more than what was unpacked")
 		}
 		if m, err := decodeMeta(p); err == nil && !bytes.Equal(m.encode(), p) {
 			t.Fatal("what was decoded does not encode to the same bytes")

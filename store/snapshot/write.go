@@ -26,6 +26,7 @@ type Writer struct {
 	failed error // the first failure; only Abort may follow
 	done   bool
 
+	unwritten   []byte // chunks that follow offset
 	raw, packed []byte
 	last        string
 	pairs       uint64
@@ -59,7 +60,10 @@ func Create(fsys vfs.FS, meta Meta) (*Writer, error) {
 	return w, nil
 }
 
-func (w *Writer) write(p []byte) error {
+// write appends the unwritten chunks and a block to the file.
+func (w *Writer) write(block []byte) error {
+	p := append(w.unwritten, block...)
+	w.unwritten = p[:0]
 	if _, err := w.file.WriteAt(p, w.offset); err != nil {
 		w.failed = files.Unavailable(err, "write snapshot", "snapshot %d cannot be written", w.index)
 		return w.failed
@@ -118,6 +122,11 @@ func (w *Writer) writeChunk(count int) error {
 	_, _ = w.hash.Write(w.raw) // never fails
 	w.chunks++
 	w.raw = w.raw[:0]
+	if len(w.unwritten)+len(packed) < vfs.WritebackFrom {
+		// Smaller writes would stay in the page cache until Finish, whose long sync would delay those of clients.
+		w.unwritten = append(w.unwritten, packed...)
+		return nil
+	}
 	return w.write(packed)
 }
 

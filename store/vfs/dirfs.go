@@ -276,13 +276,15 @@ type dirFile struct {
 	opened fs.FileInfo // used only to identify the file
 }
 
-// A write of at least writebackFrom bytes is handed to the disk at once, in pieces of writebackBytes.
-const writebackFrom, writebackBytes = 256 << 10, 1 << 20
+// WritebackFrom is the size from which a write is handed to the disk at once, in pieces of writebackBytes.
+const WritebackFrom = 256 << 10
+
+const writebackBytes = 1 << 20
 
 // WriteAt implements File. The disk works on the first pieces of a large write while the rest is copied, so the next
 // Sync has less to do, and delays the syncs of other files less.
 func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
-	if len(p) < writebackFrom {
+	if len(p) < WritebackFrom {
 		return f.File.WriteAt(p, offset)
 	}
 	conn, err := f.SyscallConn()

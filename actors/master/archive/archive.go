@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -38,24 +39,25 @@ type Archive struct {
 	items   map[string]rules.Item // by path, as the rows have them
 	listed  bool
 
-	task          *task        // nil: nothing is under way
-	read          *journalRead // the newest read of the log
-	gone          uint64       // the log is known to have been truncated up to here
-	covers        uint64       // the archive is complete up to this log index
-	coverAt       time.Time    // when the archive was last up to date
-	written       int64        // of the newest item, in Unix milliseconds
-	newest        time.Time    // when the newest checkpoint was complete; zero: by an earlier master
-	failure       string
-	failureLogged bool // the failure was logged
-	backups       []*backupWait
+	task    *task          // lists the archive or extends the journal; nil: neither is under way
+	check   *checkpointing // runs beside task; nil: none
+	read    *journalRead   // the newest read of the log
+	gone    uint64         // the log is known to have been truncated up to here
+	covers  uint64         // the archive is complete up to this log index
+	coverAt time.Time      // when the archive was last up to date
+	written int64          // of the newest item, in Unix milliseconds
+	newest  time.Time      // when the newest checkpoint was complete; zero: by an earlier master
+	// Why the newest task and the newest checkpoint failed; "" after a success.
+	failure, checkFailure string
+	backups               []*backupWait
 }
 
-// task is the work in progress. Only one task runs at a time.
+// task is a piece of work in progress.
 type task struct {
-	what  string
-	since time.Time // of its newest step
-	check *checkpointing
-	write *fileWrite
+	what   string
+	since  time.Time // of its newest step
+	number uint64    // of its newest request to the catalog or the log
+	write  *fileWrite
 }
 
 // stepTimeout is the timeout of one step. After it, the task starts over.
@@ -84,6 +86,8 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onListed(ctx, m)
 	case *messages.ReadLogReply:
 		a.onLogRead(ctx, m)
+	case *messages.SnapshotAdvanced:
+		a.onSnapshotAdvanced(ctx)
 	case *messages.SnapshotTaken:
 		a.onSnapshot(ctx, m)
 	case *messages.FetchSnapshotReply:
@@ -125,16 +129,19 @@ func (a *Archive) every() time.Duration {
 // onDue starts the next task, unless one is under way.
 func (a *Archive) onDue(ctx *runtime.Context) {
 	pause := a.every()
-	if !a.listed && a.failure == "" {
+	if !a.listed && a.failure == "" && a.checkFailure == "" {
 		pause = min(pause, firstRound) // this master's epoch may not be in the log yet
 	}
 	ctx.After(pause, due{})
 	a.Expire(ctx.Now())
 	a.sweepBackups(ctx)
+	for _, t := range a.tasks() {
+		if ctx.Now().Sub(t.since) > stepTimeout {
+			a.fail(ctx, t, "it got no answer in time")
+		}
+	}
 	switch {
 	case a.cfg.Every <= 0:
-	case a.task != nil && ctx.Now().Sub(a.task.since) > stepTimeout:
-		a.fail(ctx, "it got no answer in time")
 	case a.task == nil && !a.listed:
 		a.list(ctx, "")
 	case a.task == nil:
@@ -154,17 +161,28 @@ func (a *Archive) begin(ctx *runtime.Context, what string) *task {
 	return a.task
 }
 
-// fail gives the task up. The next one reads the rows of the archive again.
-func (a *Archive) fail(ctx *runtime.Context, why string) {
-	what := "archive"
+// tasks returns the tasks under way.
+func (a *Archive) tasks() (out []*task) {
 	if a.task != nil {
-		what = a.task.what
+		out = append(out, a.task)
 	}
-	a.task, a.listed, a.failure = nil, false, what+": "+why
-	if !a.failureLogged {
+	if a.check != nil {
+		out = append(out, &a.check.task)
+	}
+	return out
+}
+
+// fail gives a task up. The next round reads the rows of the archive again.
+func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
+	if a.failure == "" && a.checkFailure == "" {
 		ctx.Log().Warn("the archive of the catalog is not up to date; a recovery would miss the latest changes",
-			"step", what, "reason", why)
-		a.failureLogged = true
+			"step", t.what, "reason", why)
+	}
+	a.listed = false
+	if t == a.task {
+		a.task, a.failure = nil, t.what+": "+why
+	} else {
+		a.check, a.checkFailure = nil, t.what+": "+why
 	}
 }
 
@@ -175,6 +193,7 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 		clear(a.items)
 	}
 	a.number++
+	a.task.number = a.number
 	ctx.Request(ctx.Runtime().Local(a.cfg.CatalogPath), &messages.Lookup{
 		Header: &messages.Header{Request: a.number},
 		Items: []*messages.LookupItem{
@@ -187,7 +206,7 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 }
 
 func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
-	if a.task == nil || m.Header.GetRequest() != a.number || len(m.Answers) != 2 {
+	if a.task == nil || m.Header.GetRequest() != a.task.number || len(m.Answers) != 2 {
 		return
 	}
 	status, page := m.Answers[0].GetStatus(), m.Answers[1].GetList()
@@ -226,21 +245,27 @@ func (a *Archive) plan() rules.Output {
 	for _, path := range slices.Sorted(maps.Keys(a.items)) {
 		in.Items = append(in.Items, a.items[path])
 	}
-	if a.task != nil && a.task.check != nil {
-		in.Under = a.task.check.index
+	if a.check != nil {
+		in.Under = a.check.index
 	}
 	return rules.Plan(in)
 }
 
-// next deletes obsolete files, and starts a checkpoint or the next piece of the journal.
+// next deletes obsolete files, starts a checkpoint if one is due, and starts the next piece of the journal.
 func (a *Archive) next(ctx *runtime.Context) {
 	plan := a.plan()
 	a.retire(ctx, plan.Retire)
-	if plan.Checkpoint {
+	switch {
+	case a.check != nil || !a.listed:
+	case plan.Checkpoint:
 		a.beginCheckpoint(ctx)
-		return
+	default:
+		a.checkFailure = ""
 	}
-	a.readJournal(ctx, plan.Journaled)
+	// The journal needs a checkpoint to continue, and the entries that follow its end.
+	if plan.Newest != 0 && plan.Journaled >= a.gone {
+		a.readJournal(ctx, plan.Journaled)
+	}
 }
 
 // retire deletes files that no recovery needs any more.
@@ -260,7 +285,7 @@ func (a *Archive) retire(ctx *runtime.Context, items []rules.Item) {
 // covered stores up to which index the archive goes, and sends it to the coordinator, which drops a volume only when a
 // recovery would not need it.
 func (a *Archive) covered(ctx *runtime.Context, index uint64, at time.Time) {
-	a.failure, a.failureLogged = "", false
+	a.failure = ""
 	a.covers, a.coverAt = max(a.covers, index), at
 	ctx.Send(ctx.Runtime().Local(a.cfg.CoordinatorPath),
 		&messages.JournalCovers{Index: a.covers, Generation: a.cfg.Generation})
@@ -269,7 +294,8 @@ func (a *Archive) covered(ctx *runtime.Context, index uint64, at time.Time) {
 func (a *Archive) onDescribe(ctx *runtime.Context, m *messages.DescribeArchive) {
 	r := &messages.DescribeArchiveReply{
 		Header: messages.ReplyHeader(m.Header), JournalIndex: a.covers, IntervalMs: a.cfg.Every.Milliseconds(),
-		Failure: a.failure, LagMs: ctx.Now().Sub(a.coverAt).Milliseconds(), Applied: a.read.seen(),
+		Failure: cmp.Or(a.failure, a.checkFailure),
+		LagMs:   ctx.Now().Sub(a.coverAt).Milliseconds(), Applied: a.read.seen(),
 	}
 	plan := a.plan()
 	r.CheckpointIndex, r.CheckpointBytes = plan.Newest, plan.Bytes

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -16,6 +17,7 @@ type backupWait struct {
 	header      *messages.Header
 	number      uint64
 	index       uint64 // that the snapshot must include; 0 while ReadIndex is pending
+	polls       bool   // the sender asks again after a reply with Pending
 	since       time.Time
 	requestedAt time.Time
 }
@@ -23,8 +25,8 @@ type backupWait struct {
 // Limits of backups.
 const (
 	maxBackups    = 16
-	backupTimeout = 25 * time.Second
-	backupAgain   = 2 * time.Second // retry interval
+	backupTimeout = 25 * time.Second // without progress
+	backupAgain   = 2 * time.Second  // retry interval
 )
 
 // onPrepareBackup gets a read index first, so that the backup includes every write acknowledged before the request.
@@ -37,6 +39,7 @@ func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBacku
 	}
 	a.number++
 	b := &backupWait{to: ctx.Sender(), header: m.Header, number: a.number, since: ctx.Now()}
+	b.index, b.polls = m.Pending, m.Polls
 	a.backups = append(a.backups, b)
 	a.advanceBackup(ctx, b)
 }
@@ -49,7 +52,7 @@ func (a *Archive) advanceBackup(ctx *runtime.Context, b *backupWait) {
 		ctx.Request(log, &messages.ReadIndex{Header: &messages.Header{Request: b.number}})
 		return
 	}
-	ctx.Request(log, &messages.WantSnapshot{Header: &messages.Header{}})
+	ctx.Request(log, &messages.WantSnapshot{Header: &messages.Header{}, Index: b.index})
 }
 
 func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply) {
@@ -61,18 +64,31 @@ func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply
 	}
 }
 
-// backupTaken answers the backup requests whose index the snapshot includes. The sweep retries the others.
+// extendBackups tells the senders that the snapshot makes progress. They ask again, so that no single request outlasts
+// the time limits on its way.
+func (a *Archive) extendBackups(ctx *runtime.Context) {
+	a.backups = slices.DeleteFunc(a.backups, func(b *backupWait) bool {
+		if b.index == 0 || !b.polls {
+			return false
+		}
+		ctx.Send(b.to, &messages.PrepareBackupReply{Header: messages.ReplyHeader(b.header), Pending: b.index})
+		return true
+	})
+}
+
+// backupTaken answers the backup requests whose index the snapshot includes, and requests another one for the others.
 func (a *Archive) backupTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
-	if m.Error != nil {
-		return // asked again by the sweep
+	if m.Index == 0 {
+		return // none was begun; the sweep asks again
 	}
 	kept := a.backups[:0:0]
 	for _, b := range a.backups {
 		if b.index == 0 || m.Index < b.index {
 			kept = append(kept, b)
+			a.advanceBackup(ctx, b)
 			continue
 		}
-		a.answerBackup(ctx, b, m, nil)
+		a.answerBackup(ctx, b, m, m.Error.Err("backup"))
 	}
 	a.backups = kept
 }
@@ -91,7 +107,7 @@ func (a *Archive) sweepBackups(ctx *runtime.Context) {
 		if now.Sub(b.since) > backupTimeout {
 			a.answerBackup(ctx, b, nil,
 				model.Errorf(model.CodeUnavailable, "backup",
-					"no snapshot of the catalog was taken within %v; try again", backupTimeout))
+					"the snapshot of the catalog has made no progress for %v; try again", backupTimeout))
 			continue
 		}
 		kept = append(kept, b)

@@ -8,8 +8,8 @@ import (
 
 // checkpointing is a catalog snapshot that is being written to volumes, in parts.
 type checkpointing struct {
+	task
 	index  uint64 // 0: the snapshot is being taken
-	number uint64 // of the request under way
 	offset uint64 // read so far
 	total  uint64
 	part   uint32
@@ -18,26 +18,26 @@ type checkpointing struct {
 
 // beginCheckpoint requests a snapshot. It is the same verified file that the log uses.
 func (a *Archive) beginCheckpoint(ctx *runtime.Context) {
-	a.begin(ctx, "write a checkpoint").check = &checkpointing{}
+	a.check = &checkpointing{task: task{what: "write a checkpoint", since: ctx.Now()}}
 	ctx.Request(ctx.Runtime().Local(a.cfg.LogPath), &messages.WantSnapshot{Header: &messages.Header{}})
 }
 
-// checkpoint returns the checkpoint in progress, or nil.
-func (a *Archive) checkpoint() *checkpointing {
-	if a.task == nil {
-		return nil
+// onSnapshotAdvanced extends the waits for a snapshot, which may take any time as long as it makes progress.
+func (a *Archive) onSnapshotAdvanced(ctx *runtime.Context) {
+	if c := a.check; c != nil && c.index == 0 {
+		c.since = ctx.Now()
 	}
-	return a.task.check
+	a.extendBackups(ctx)
 }
 
 func (a *Archive) onSnapshot(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	a.backupTaken(ctx, m)
-	c := a.checkpoint()
+	c := a.check
 	if c == nil || c.index != 0 {
 		return
 	}
 	if m.Error != nil {
-		a.fail(ctx, m.Error.Message)
+		a.fail(ctx, &c.task, m.Error.Message)
 		return
 	}
 	c.index = m.Index
@@ -47,7 +47,7 @@ func (a *Archive) onSnapshot(ctx *runtime.Context, m *messages.SnapshotTaken) {
 func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
 	a.number++
 	c.number = a.number
-	a.task.since = ctx.Now()
+	c.since = ctx.Now()
 	ctx.Request(ctx.Runtime().Local(a.cfg.CatalogPath), &messages.FetchSnapshot{
 		Header: &messages.Header{Request: c.number}, Index: c.index, Offset: c.offset,
 	})
@@ -55,12 +55,12 @@ func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
 
 // onPiece collects pieces of the snapshot, and writes each complete part.
 func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
-	c := a.checkpoint()
+	c := a.check
 	if c == nil || m.Header.GetRequest() != c.number || m.Offset != c.offset {
 		return
 	}
 	if m.Error != nil || len(m.Data) == 0 || m.TotalBytes == 0 {
-		a.fail(ctx, "snapshot "+m.Error.GetMessage())
+		a.fail(ctx, &c.task, "snapshot "+m.Error.GetMessage())
 		return
 	}
 	c.total, c.offset = m.TotalBytes, c.offset+uint64(len(m.Data))
@@ -75,7 +75,7 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 	}
 	body := c.body // the part size is a multiple of the piece size
 	c.body = nil
-	a.writeFile(ctx, a.task, item, body, func(ctx *runtime.Context) { a.partWritten(ctx, c, item) })
+	a.writeFile(ctx, &c.task, item, body, func(ctx *runtime.Context) { a.partWritten(ctx, c, item) })
 }
 
 func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules.Item) {
@@ -84,8 +84,10 @@ func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules
 		a.nextPiece(ctx, c)
 		return
 	}
-	a.task, a.newest = nil, ctx.Now()
+	a.check, a.checkFailure, a.newest = nil, "", ctx.Now()
 	a.covered(ctx, c.index, a.coverAt)
 	ctx.Log().Info("a checkpoint of the catalog is complete", "index", c.index, "bytes", c.total)
-	a.next(ctx)
+	if a.task == nil && a.listed {
+		a.next(ctx)
+	}
 }

@@ -22,7 +22,6 @@ const (
 
 // journalRead reads the entries of the log that follow the end of the journal.
 type journalRead struct {
-	number  uint64
 	from    uint64
 	at      time.Time
 	applied uint64 // from the reply
@@ -39,7 +38,8 @@ func (r *journalRead) seen() uint64 {
 func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 	a.begin(ctx, "read the log")
 	a.number++
-	a.read = &journalRead{number: a.number, from: journaled + 1, at: ctx.Now(), applied: a.read.seen()}
+	a.task.number = a.number
+	a.read = &journalRead{from: journaled + 1, at: ctx.Now(), applied: a.read.seen()}
 	ctx.Request(ctx.Runtime().Local(a.cfg.LogPath), &messages.ReadLog{
 		Header: &messages.Header{Request: a.number}, From: journaled + 1, Bytes: segmentBytes,
 	})
@@ -48,7 +48,7 @@ func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 // onLogRead writes the entries as a journal segment, if they are worth archiving.
 func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply) {
 	r := a.read
-	if a.task == nil || r == nil || m.Header.GetRequest() != r.number {
+	if a.task == nil || r == nil || m.Header.GetRequest() != a.task.number {
 		return
 	}
 	switch err := m.Error.Err("read the log"); {
@@ -57,7 +57,7 @@ func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply) {
 		a.next(ctx)
 		return
 	case err != nil:
-		a.fail(ctx, err.Error())
+		a.fail(ctx, a.task, err.Error())
 		return
 	}
 	r.applied = m.Applied
@@ -100,7 +100,7 @@ func (a *Archive) writeSegment(ctx *runtime.Context, entries []*messages.LogEntr
 	}
 	raw, err := messages.MarshalDeterministic(segment)
 	if err != nil {
-		a.fail(ctx, err.Error())
+		a.fail(ctx, a.task, err.Error())
 		return
 	}
 	item := rules.Item{Kind: rules.Journal, Generation: segment.Generation, From: segment.From, To: segment.To}

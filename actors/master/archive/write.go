@@ -13,6 +13,7 @@ import (
 // fileWrite is an archive file being written. It takes the normal write path: get a tier 1 volume, append to all
 // members, commit to the log. The record includes its path, so a recovery finds it without the log.
 type fileWrite struct {
+	task     *task
 	item     rules.Item
 	body     []byte
 	number   uint64 // of the grant and of the record
@@ -27,7 +28,7 @@ func (a *Archive) writeFile(
 ) {
 	a.number++
 	item.Bytes = uint64(len(body))
-	task.write = &fileWrite{item: item, body: body, number: a.number, then: then}
+	task.write = &fileWrite{task: task, item: item, body: body, number: a.number, then: then}
 	task.since = ctx.Now()
 	ctx.Request(ctx.Runtime().Local(a.cfg.CoordinatorPath), &messages.Begin{
 		Header: &messages.Header{Request: a.number},
@@ -40,10 +41,12 @@ func (a *Archive) writeFile(
 
 // writing returns the write in progress if it has this number, and nil otherwise.
 func (a *Archive) writing(number uint64) *fileWrite {
-	if a.task == nil || a.task.write == nil || a.task.write.number != number {
-		return nil
+	for _, t := range a.tasks() {
+		if t.write != nil && t.write.number == number {
+			return t.write
+		}
 	}
-	return a.task.write
+	return nil
 }
 
 func (a *Archive) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
@@ -53,11 +56,11 @@ func (a *Archive) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			continue
 		}
 		if g.Error != nil {
-			a.fail(ctx, g.Error.Message)
+			a.fail(ctx, w.task, g.Error.Message)
 			continue
 		}
 		w.replicas = g.Members
-		a.task.since = ctx.Now()
+		w.task.since = ctx.Now()
 		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), a.cfg.VolumePath(g.Volume, g.Generation)),
 			&messages.AppendRecords{
 				Header: &messages.Header{Request: w.number}, Volume: g.Volume, Generation: g.Generation,
@@ -79,11 +82,11 @@ func (a *Archive) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 		}
 		switch {
 		case item.Error != nil:
-			a.fail(ctx, item.Error.Message)
+			a.fail(ctx, w.task, item.Error.Message)
 			continue
 		case !item.Durable ||
 			slices.ContainsFunc(w.replicas, func(node string) bool { return !slices.Contains(item.DurableOn, node) }):
-			a.fail(ctx, "not every replica of the volume has it on disk")
+			a.fail(ctx, w.task, "not every replica of the volume has it on disk")
 			continue
 		}
 		a.commitFile(ctx, w, item.Extent)
@@ -91,7 +94,7 @@ func (a *Archive) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 }
 
 func (a *Archive) commitFile(ctx *runtime.Context, w *fileWrite, extent *messages.Extent) {
-	a.task.since = ctx.Now()
+	w.task.since = ctx.Now()
 	a.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 		File: &messages.FileAttributes{
 			Tenant: model.SystemTenant, Path: w.item.Path(), Tier: uint32(model.TierCritical),
@@ -104,11 +107,11 @@ func (a *Archive) commitFile(ctx *runtime.Context, w *fileWrite, extent *message
 			return // given up meanwhile
 		}
 		if err := o.Result.Err("commit"); err != nil || o.Dropped {
-			a.fail(ctx, "the log did not accept it: "+o.Result.GetMessage())
+			a.fail(ctx, w.task, "the log did not accept it: "+o.Result.GetMessage())
 			return
 		}
 		a.items[w.item.Path()] = w.item
-		a.task.write = nil
+		w.task.write = nil
 		w.then(ctx)
 	})
 }

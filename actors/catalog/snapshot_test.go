@@ -1,0 +1,65 @@
+package catalog
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/messages"
+)
+
+func (m *member) snapshotEnded() bool {
+	_, ok := answer[*messages.SnapshotTaken](m)
+	return ok
+}
+
+func TestCatalog_ASnapshotPausesOnlyBesideWritesAndUntilItIsHurried(t *testing.T) {
+	takes := func(writes, hurried bool) time.Duration { // in virtual time
+		r := newRig(t, 1, 0)
+		m := r.members[0]
+		r.sessions(400)
+		m.catchUp()
+		m.node.SlowDisk(10*time.Millisecond, time.Hour)
+		began := r.world.Elapsed()
+		m.ask(&messages.TakeSnapshot{})
+		if hurried {
+			m.ask(&messages.HurrySnapshot{})
+		}
+		r.until("it never ends", func() bool {
+			if writes {
+				r.sessions(1)
+				m.feed(r.last(), r.last())
+			}
+			r.world.Run(busyFor / 2)
+			return m.snapshotEnded()
+		})
+		return r.world.Elapsed() - began
+	}
+	idle := takes(false, false)
+	assert.Greater(t, takes(true, false), 3*fullSpeedChunks*idle/2, "it does not pause")
+	assert.InEpsilon(t, idle, takes(true, true), 0.2, "it does not hurry")
+}
+
+// The log asks for no other snapshot before it has the answer.
+func TestCatalog_ASnapshotThatAnInstalledOneOvertakesIsAnswered(t *testing.T) {
+	r := newRig(t, 1, 1)
+	from, to := r.members[0], r.members[1]
+	require.Zero(t, to.where())
+	for round := range 2 {
+		r.sessions(400)
+		from.catchUp()
+		s := from.snapshot()
+		if round == 1 {
+			next := to.where() + 1
+			to.feed(next, next)
+			to.ask(&messages.TakeSnapshot{})
+		}
+		to.ask(&messages.InstallSnapshot{Node: "n-1", Index: s.Index, Term: s.Term, ConfState: s.ConfState})
+		r.until("it is not installed", func() bool { _, ok := answer[*messages.SnapshotInstalled](to); return ok })
+	}
+	r.until("the log waits for ever", to.snapshotEnded)
+	taken, _ := answer[*messages.SnapshotTaken](to)
+	assert.Contains(t, taken.Error.GetMessage(), "a newer one was installed")
+}
