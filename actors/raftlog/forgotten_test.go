@@ -80,3 +80,19 @@ func TestLog_AVoterDoesNotVoteInATermWhoseLeaderItHasHeard(t *testing.T) {
 	r.world.HealAll()
 	require.Greater(t, r.leader().leading.Term, term, "two leaders of one term")
 }
+
+func TestLog_ATermThatAllVotersHaveForgottenIsNotUsedAgain(t *testing.T) {
+	r := newRig(t, 1, 3, 3)
+	r.proposeMany(10)
+	var disks []disk
+	for _, m := range r.members {
+		disks = append(disks, m.copyDisk())
+	}
+	r.leader().node.Crash(false)
+	term := r.leader().leading.Term
+	for i, m := range r.members {
+		m.restoreDisk(disks[i])
+	}
+	clear(r.meant)
+	require.NotEqual(t, term, r.leader().leading.Term, "two leaders of one term")
+}
