@@ -28,16 +28,17 @@ func startEcho() (*server, error) {
 	return s, nil
 }
 
-// serveEcho answers PUT with 201 and GET with 4 KiB, and keeps nothing.
-func serveEcho(ready func(address string)) error {
+// serveBare serves a handler on a free port.
+func serveBare(handler fasthttp.RequestHandler, ready func(address string)) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
 	ready(l.Addr().String())
-	return (&fasthttp.Server{Handler: echo, MaxRequestBodySize: 64 << 20}).Serve(l)
+	return (&fasthttp.Server{Handler: handler, MaxRequestBodySize: 64 << 20}).Serve(l)
 }
 
+// echo answers PUT with 201 and GET with 4 KiB, and keeps nothing.
 func echo(ctx *fasthttp.RequestCtx) {
 	if ctx.IsPut() {
 		ctx.SetStatusCode(fasthttp.StatusCreated)
@@ -59,9 +60,8 @@ type appender struct {
 	wake    chan struct{}
 }
 
-// append returns when the record is durable.
-func (a *appender) append(record []byte) error {
-	done := make(chan error, 1)
+// enqueue adds a record to the next batch. done gets the result of its sync.
+func (a *appender) enqueue(record []byte, done chan error) {
 	a.mu.Lock()
 	a.queued = append(a.queued, record...)
 	a.waiting = append(a.waiting, done)
@@ -70,7 +70,6 @@ func (a *appender) append(record []byte) error {
 	case a.wake <- struct{}{}:
 	default:
 	}
-	return <-done
 }
 
 // commit writes and syncs batches until wake is closed.
@@ -117,7 +116,7 @@ func runAppender(dir string, size, writers int, warmUp, duration time.Duration) 
 		name:        fmt.Sprintf("baseline: group commit alone, %s", sizeName(int64(size))),
 		connections: writers, warmUp: warmUp, duration: duration, sync: "fdatasync a batch",
 		op: func(*worker, uint64) (int64, string) {
-			if a.append(record) != nil {
+			if appendToAll([]*appender{a}, record) != nil {
 				return 0, codeNoAnswer
 			}
 			return int64(size), ""

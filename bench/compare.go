@@ -15,9 +15,10 @@ import (
 
 // program is a server that takes part in a comparison.
 type program struct {
-	name string
-	path string
-	weed bool // SeaweedFS, not Tiercel
+	name  string
+	path  string
+	weed  bool // SeaweedFS, not Tiercel
+	floor bool // this program as a floor
 }
 
 // compareOptions configures a comparison.
@@ -58,6 +59,7 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 		return nil
 	})
 	flags.StringVar(&weed, "weed", "", "SeaweedFS's `program` weed (4.x), to compare as well")
+	withFloor := flags.Bool("floor", false, "compare a server as well that only appends and syncs")
 	flags.Func("work", "`workloads`, separated by commas: "+strings.Join(workKeys(), ", ")+" (default all)",
 		func(text string) (err error) {
 			o.works, err = worksByKey(text)
@@ -75,6 +77,13 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	o.programs = append([]program{{name: "old", path: before}}, after...)
 	if weed != "" {
 		o.programs = append(o.programs, program{name: "weed", path: weed, weed: true})
+	}
+	if *withFloor {
+		self, err := os.Executable()
+		if err != nil {
+			return fmt.Errorf("find the bench itself: %w", err)
+		}
+		o.programs = append(o.programs, program{name: "floor", path: self, floor: true})
 	}
 	if err := o.check(); err != nil {
 		return err

@@ -19,11 +19,12 @@ func TestCompare_RunsEveryProgramByTurns(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), &out, []string{
 		"compare", "--old", self, "--new", "mine=" + self, "--weed", self, "--work", "get4k,batch4k,cluster4k",
-		"--rounds", "8", "--turn", "5ms", "--warm-up", "5ms", "--data-dir", t.TempDir(), "--json", report,
+		"--rounds", "8", "--turn", "5ms", "--warm-up", "5ms", "--data-dir", t.TempDir(), "--json", report, "--floor",
 	}))
 	for _, row := range []string{
 		"| GET 4 KiB | 64 | old |", "| GET 4 KiB | 64 | mine |", "| GET 4 KiB | 64 | weed |",
 		"| POST /batch, 1,000 × 4 KiB | 1 | mine |", "| PUT 4 KiB, three nodes | 64 | mine |",
+		"| POST /batch, 1,000 × 4 KiB | 1 | floor |",
 	} {
 		assert.Contains(t, out.String(), row)
 	}

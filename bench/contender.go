@@ -34,6 +34,8 @@ func startContender(p program, w work, dir string) (*contender, error) {
 	start := c.startNodes
 	if p.weed {
 		start = c.startWeed
+	} else if p.floor {
+		start = c.startFloor
 	}
 	if err := start(dir); err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.path, err)

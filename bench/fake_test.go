@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "license" {
 		os.Exit(1) // like a binary from before there were licences
 	}
-	if len(os.Args) > 1 && (os.Args[1] == "echo" || os.Args[1] == "server") {
+	if len(os.Args) > 1 && (os.Args[1] == "echo" || os.Args[1] == "floor" || os.Args[1] == "server") {
 		if err := playChild(os.Args[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, "child:", err)
 			os.Exit(1)
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 }
 
 func playChild(arguments []string) error {
-	if arguments[0] == "echo" {
+	if arguments[0] != "server" {
 		return run(context.Background(), os.Stdout, arguments)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)

@@ -79,7 +79,9 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 	case "link":
 		return linkCommand(ctx, w, rest)
 	case "echo": // the baseline's child
-		return serveEcho(func(address string) { fmt.Fprintf(w, "ready http=%s\n", address) })
+		return serveBare(echo, func(address string) { fmt.Fprintf(w, "ready http=%s\n", address) })
+	case "floor": // the child of compare --floor
+		return serveFloor(rest, func(address string) { fmt.Fprintf(w, "ready http=%s\n", address) })
 	}
 	return fmt.Errorf("%w: there is no command %q", errUsage, name)
 }
