@@ -147,8 +147,9 @@ type batchBody struct {
 	answer  *batchAnswer
 	in      *bufio.Reader
 	decoder batchDecoder
-	from    io.Reader // that in reads
-	items   int       // decoded so far
+	from    io.Reader       // that in reads
+	items   int             // decoded so far
+	paths   map[string]bool // of those, if the batch has an idempotency key
 }
 
 // open prepares the decoder.
@@ -183,7 +184,7 @@ func (b *batchBody) next() (*model.BatchItem, error) {
 	}
 	it, err := b.decoder.next()
 	if err == nil && b.batch.key != "" {
-		it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items)
+		err = b.keyItem(it)
 	}
 	b.items++
 	return it, err

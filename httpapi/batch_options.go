@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"strconv"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -43,6 +44,25 @@ func (c *call) readBatchOptions(q map[string]string, req *batchRequest) error {
 			maxVerifiedBytes)
 	}
 	return nil
+}
+
+// keyItem gives an item its idempotency key. It refuses an item whose path an earlier one has: if that one failed, a
+// repeat of the batch would store it over the later content. It returns overloaded if there is no memory for the path.
+func (b *batchBody) keyItem(it *model.BatchItem) error {
+	const mapEntryBytes = 48
+	it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items)
+	if b.paths == nil {
+		b.paths = make(map[string]bool)
+	}
+	switch {
+	case it.Err != nil:
+		return nil
+	case b.paths[it.Path]:
+		it.Err = badItem("a batch with an Idempotency-Key may name a path only once; send this item in another batch")
+		return nil
+	}
+	b.paths[it.Path] = true
+	return b.memory.take(int64(len(it.Path)) + mapEntryBytes)
 }
 
 // verified returns the body. One with a checksum is read to its end first, so that no damaged item is stored.

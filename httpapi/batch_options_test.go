@@ -107,3 +107,17 @@ func TestBatch_MarksTheKeysOfItsItems(t *testing.T) {
 	}
 	assert.Equal(t, 1, w.postBatch("", typeNDJSON, []byte(lineOf("/a", "x")), "Idempotency-Key: k").Stored)
 }
+
+func TestBatch_WithAKeyNamesEachPathOnlyOnce(t *testing.T) {
+	w := inMemory(t, Config{})
+	body := []byte(lineOf("/a", "old") + lineOf("/a", "new") + lineOf("/b", "x"))
+	assert.Equal(t, 3, w.postBatch("", typeNDJSON, body).Stored)
+	keyed := w.postBatch("", typeNDJSON, body, "Idempotency-Key: k")
+	assert.Equal(t, 2, keyed.Stored, "a repeat could store the old content last")
+	assert.Equal(t, 400, keyed.Items[1].Status)
+}
+
+func TestTarChecksum_IsTheSumOfBytesWithABlankChecksumField(t *testing.T) {
+	assert.EqualValues(t, 504*0xff+8*' ', tarChecksum([]byte(strings.Repeat("\xff", tarBlock))))
+	assert.EqualValues(t, 63*36+8*' ', tarChecksum([]byte(strings.Repeat("\x01\x02\x03\x04\x05\x06\x07\x08", 64))))
+}

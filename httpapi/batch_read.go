@@ -3,6 +3,7 @@ package httpapi
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -43,7 +44,7 @@ func (c *call) readFiles() error {
 	held := share{of: &c.s.batches, part: credit.Small} // a client may stall while it reads the answer
 	paths, ranges, err := c.readPaths(&held)
 	if err == nil {
-		err = held.take(2 * crowdedPieceBytes)
+		err = held.take(2*crowdedPieceBytes + sendBytes)
 	}
 	st := &tarStream{s: c.s, tenant: tenant, paths: paths, held: held, route: c.route, start: c.start, id: string(c.id)}
 	st.base = c.base()
@@ -132,14 +133,15 @@ type tarStream struct {
 	ahead  []foundRow       // looked up
 	lost   error            // why the catalog does not answer any more
 
-	out  bytes.Buffer // made, not sent yet
-	tar  *tar.Writer
-	buf  *[]byte
-	src  *source // the file under way, or nil
-	at   int64   // in it
-	end  int64   // of its range
-	over bool
-	held share
+	out    bytes.Buffer // made, not sent yet
+	tar    *tar.Writer
+	buf    *[]byte
+	src    *source // the file under way, or nil
+	at     int64   // in it
+	end    int64   // of its range
+	over   bool
+	broken error // why the response is cut
+	held   share
 
 	route *route
 	start time.Time
@@ -193,18 +195,49 @@ func (st *tarStream) lookAhead() error {
 	return nil
 }
 
-// Read implements io.Reader.
-func (st *tarStream) Read(p []byte) (int, error) {
-	for st.out.Len() == 0 {
-		if st.over {
-			return 0, io.EOF
+// Entries are sent together, until they have sendBytes or the first has waited for sendAfter.
+const sendBytes, sendAfter = 64 << 10, 5 * time.Millisecond
+
+// fill makes the next bytes of the response unless some are unsent. It returns io.EOF at the end. An error is returned
+// only after the entries before it were sent.
+func (st *tarStream) fill() error {
+	if st.out.Len() > 0 {
+		return nil
+	}
+	for began := time.Now(); !st.over && st.broken == nil; {
+		if st.broken = st.more(); st.broken != nil {
+			st.s.cfg.Logger.Error("response cut", "request_id", st.id, "error", st.broken.Error())
 		}
-		if err := st.more(); err != nil {
-			st.s.cfg.Logger.Error("response cut", "request_id", st.id, "error", err.Error())
-			return 0, err
+		if st.out.Len() >= sendBytes || st.out.Len() > 0 && time.Since(began) >= sendAfter {
+			break
 		}
 	}
+	if st.out.Len() > 0 {
+		return nil
+	}
+	return cmp.Or(st.broken, io.EOF)
+}
+
+// Read implements io.Reader.
+func (st *tarStream) Read(p []byte) (int, error) {
+	if err := st.fill(); err != nil {
+		return 0, err
+	}
 	return st.out.Read(p)
+}
+
+// SupportsBodyWriteTo implements fasthttp.BodyWriterTo. With Read, fasthttp makes a system call for every 4 KiB.
+func (st *tarStream) SupportsBodyWriteTo() bool { return true }
+
+// WriteTo sends the rest of the response.
+func (st *tarStream) WriteTo(w io.Writer) (total int64, err error) {
+	for st.fill() == nil {
+		n, err := st.out.WriteTo(w)
+		if total += n; err != nil {
+			return total, err
+		}
+	}
+	return total, st.broken
 }
 
 // more makes the next piece: of the file under way, or the header of the next and
@@ -240,7 +273,7 @@ func (st *tarStream) piece() error {
 }
 
 func (st *tarStream) read(src *source, from, to int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(st.base, st.s.cfg.RequestTimeout)
+	ctx, cancel := st.s.gets.forRequest(st.s, st.base, time.Now(), st.s.cfg.RequestTimeout)
 	defer cancel()
 	return src.read(ctx, from, to, int64(cap(*st.buf)), (*st.buf)[:0])
 }

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 	"strings"
@@ -11,7 +12,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Keys of PAX recordsfor data that has no tar field.
+// Keys of PAX records for data that has no tar field.
 const (
 	paxTier      = "TIERCEL.tier"      // of an item: 1, 2 or 3
 	paxError     = "TIERCEL.error"     // of POST /batch/read: the code why an entry has no content
@@ -41,7 +42,7 @@ func newTarDecoder(in *bufio.Reader, batch batchRequest) *tarDecoder {
 func (d *tarDecoder) next() (*model.BatchItem, error) {
 	for {
 		if d.tar == nil {
-			if _, err := io.CopyN(io.Discard, d.in, d.left+d.padding); err != nil {
+			if _, err := d.in.Discard(int(d.left + d.padding)); err != nil {
 				return nil, cutArchive(err)
 			}
 			if path, size, ok := d.plain(); ok {
@@ -86,14 +87,8 @@ func (d *tarDecoder) plain() (path string, size int64, ok bool) {
 	default:
 		return "", 0, false
 	}
-	sum := int64(8 * ' ') // as if the checksum itself were spaces
-	for i, c := range b {
-		if i < 148 || i >= 156 {
-			sum += int64(c)
-		}
-	}
 	size, sized := octal(b[124:136])
-	if want, summed := octal(b[148:156]); !sized || !summed || want != sum {
+	if want, summed := octal(b[148:156]); !sized || !summed || want != tarChecksum(b) {
 		return "", 0, false
 	}
 	name, _, _ := bytes.Cut(b[:100], []byte{0})
@@ -104,6 +99,21 @@ func (d *tarDecoder) plain() (path string, size int64, ok bool) {
 	}
 	_, err = d.in.Discard(tarBlock)
 	return path, size, err == nil
+}
+
+// tarChecksum returns the sum of a header's bytes, with spaces in place of the checksum field.
+func tarChecksum(header []byte) int64 {
+	const everyOther = 0x00ff00ff00ff00ff
+	var lanes uint64 // four sums of 128 bytes each
+	for at := 0; at < tarBlock; at += 8 {
+		word := binary.LittleEndian.Uint64(header[at:])
+		lanes += word&everyOther + word>>8&everyOther
+	}
+	sum := int64(lanes&0xffff + lanes>>16&0xffff + lanes>>32&0xffff + lanes>>48)
+	for _, c := range header[148:156] {
+		sum += ' ' - int64(c)
+	}
+	return sum
 }
 
 // octal reads a number that ends with a NUL or a space.

@@ -185,6 +185,9 @@ func lastModified(row *messages.FileRow) time.Time {
 // parseDate returns the date in a conditional header. It returns zero, which is no
 // condition, if the header was not sent or holds no HTTP date.
 func parseDate(value []byte) time.Time {
+	if len(value) == 0 {
+		return time.Time{} // ParseTime would try three layouts
+	}
 	t, err := http.ParseTime(string(value))
 	if err != nil {
 		return time.Time{}

@@ -27,10 +27,17 @@ func (t *sharedTimeout) after(base context.Context, now time.Time, d time.Durati
 // sharedContext is call.context for frequent requests that leave no work behind which must be cancelled. All users of
 // one sharedTimeout pass the same d.
 func (c *call) sharedContext(t *sharedTimeout, d time.Duration) (context.Context, context.CancelFunc) {
-	if c.base() != c.s.base { // the request is traced
-		return c.context(d)
+	return t.forRequest(c.s, c.base(), c.start, d)
+}
+
+// forRequest is after, but a traced request, which has a base of its own, gets a context of its own.
+func (t *sharedTimeout) forRequest(
+	s *Server, base context.Context, now time.Time, d time.Duration,
+) (context.Context, context.CancelFunc) {
+	if base != s.base {
+		return context.WithTimeout(base, d)
 	}
-	return t.after(c.s.base, c.start, d), func() {}
+	return t.after(base, now, d), func() {}
 }
 
 // putContext returns the context of a PUT with a body of size bytes; -1 means unknown.
