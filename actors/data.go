@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"tiercel/actors/catalog"
 	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -19,6 +20,8 @@ import (
 type Data struct {
 	Dir     *datadir.Dir
 	Volumes *volume.Store
+	// Lookups reads the catalog of the running node.
+	Lookups catalog.Direct
 	// LogSegmentBytes is the size of one segment of the log; 0: store's default.
 	// It may be set before Start.
 	LogSegmentBytes int64

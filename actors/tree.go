@@ -167,8 +167,8 @@ func (t *tree) children() []node.Child {
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
 				Path: CatalogPath, LogPath: LogPath, CoordinatorPath: CoordinatorPath,
-				ChunkBytes: opt.SnapshotChunkBytes,
-				Loaded:     opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
+				ChunkBytes: opt.SnapshotChunkBytes, Direct: &data.Lookups,
+				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
 			})
 		}},
 		{Name: "log", Producer: func() runtime.Actor {
@@ -176,7 +176,8 @@ func (t *tree) children() []node.Child {
 				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, Path: LogPath, CatalogPath: CatalogPath,
 				OwnerPath: nodePath, CoordinatorPath: CoordinatorPath, OpenWAL: data.openWAL,
-				Takeover: takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
+				ReadIndex: data.Lookups.SetReadIndex,
+				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 			})
 		}},
 		{Name: "worker", Producer: func() runtime.Actor {
@@ -195,7 +196,7 @@ func (t *tree) children() []node.Child {
 				CoordinatorPath: CoordinatorPath, MembershipPath: MembershipPath, RepairPath: RepairPath,
 				QuotasPath: QuotasPath, ArchivePath: ArchivePath,
 				LogPath: LogPath, CatalogPath: CatalogPath, MemberPath: MemberPath,
-				VolumePath:  volumePath,
+				VolumePath: volumePath, ShownDirectly: data.Lookups.Shown,
 				Incarnation: id.Incarnation<<20 + lives, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
 			})

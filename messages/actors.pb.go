@@ -11710,7 +11710,8 @@ type LogEntry struct {
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Data          []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	Kind          uint32                 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	Kind          uint32                 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`      // raftpb.EntryType
+	Decoded       *Command               `protobuf:"bytes,5,opt,name=decoded,proto3" json:"decoded,omitempty"` // of data, if this node has just encoded it; only from the log to its catalog
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11771,6 +11772,13 @@ func (x *LogEntry) GetKind() uint32 {
 		return x.Kind
 	}
 	return 0
+}
+
+func (x *LogEntry) GetDecoded() *Command {
+	if x != nil {
+		return x.Decoded
+	}
+	return nil
 }
 
 type EntriesApplied struct {
@@ -15994,12 +16002,13 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\"R\n" +
 	"\fApplyEntries\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.tiercel.v1.LogEntryR\aentries\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"\\\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"\x8b\x01\n" +
 	"\bLogEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
-	"\x04kind\x18\x04 \x01(\rR\x04kind\"0\n" +
+	"\x04kind\x18\x04 \x01(\rR\x04kind\x12-\n" +
+	"\adecoded\x18\x05 \x01(\v2\x13.tiercel.v1.CommandR\adecoded\"0\n" +
 	"\x0eEntriesApplied\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aappliedJ\x04\b\x02\x10\x03\"\x93\x01\n" +
 	"\x0fCommandsApplied\x125\n" +
@@ -16751,76 +16760,77 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 247: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
 	7,   // 248: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
 	153, // 249: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	45,  // 250: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	219, // 251: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 252: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	225, // 253: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	47,  // 254: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 255: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 256: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 257: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 258: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 259: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 260: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 261: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 262: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 263: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 264: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	176, // 265: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 266: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 267: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 268: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 269: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	180, // 270: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 271: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 272: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 273: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 274: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	183, // 275: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	186, // 276: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	138, // 277: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	143, // 278: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	146, // 279: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	188, // 280: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 281: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 282: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	182, // 283: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 284: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 285: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 286: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 287: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	184, // 288: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	187, // 289: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	140, // 290: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	144, // 291: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	147, // 292: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	189, // 293: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 294: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 295: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 296: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 297: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	185, // 298: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	206, // 299: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 300: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 301: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 302: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	200, // 303: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 304: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 305: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 306: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	190, // 307: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 308: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	221, // 309: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	192, // 310: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	215, // 311: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 312: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 313: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 314: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	315, // [315:315] is the sub-list for method output_type
-	315, // [315:315] is the sub-list for method input_type
-	315, // [315:315] is the sub-list for extension type_name
-	315, // [315:315] is the sub-list for extension extendee
-	0,   // [0:315] is the sub-list for field type_name
+	219, // 250: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	45,  // 251: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	219, // 252: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 253: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	225, // 254: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	47,  // 255: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 256: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 257: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 258: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 259: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 260: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 261: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 262: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 263: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 264: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 265: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	176, // 266: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 267: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 268: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 269: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 270: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	180, // 271: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 272: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 273: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 274: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 275: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	183, // 276: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	186, // 277: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	138, // 278: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	143, // 279: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	146, // 280: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	188, // 281: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 282: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 283: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	182, // 284: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 285: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 286: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 287: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 288: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	184, // 289: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	187, // 290: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	140, // 291: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	144, // 292: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	147, // 293: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	189, // 294: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 295: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 296: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 297: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 298: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	185, // 299: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	206, // 300: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 301: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 302: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 303: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	200, // 304: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 305: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 306: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 307: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	190, // 308: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 309: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	221, // 310: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	192, // 311: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	215, // 312: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 313: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 314: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 315: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	316, // [316:316] is the sub-list for method output_type
+	316, // [316:316] is the sub-list for method input_type
+	316, // [316:316] is the sub-list for extension type_name
+	316, // [316:316] is the sub-list for extension extendee
+	0,   // [0:316] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }

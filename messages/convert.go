@@ -11,6 +11,18 @@ import (
 
 var deterministic = proto.MarshalOptions{Deterministic: true}
 
+// SizeAtMost returns an upper bound of a command's encoded size, in bytes. For a plain PutFile it is much cheaper than
+// proto.Size.
+func SizeAtMost(c *Command) int {
+	const numbersAndTags = 256
+	put := c.GetPutFile()
+	f := put.GetFile()
+	if f == nil || len(put.Extents) != 1 || len(f.Meta) > 0 || f.Conditions != nil || f.LinkStamp != nil {
+		return proto.Size(c)
+	}
+	return numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)
+}
+
 // MarshalDeterministic renders m with its map entries sorted, so that equal
 // messages are equal bytes: rows are hashed and logs are compared.
 func MarshalDeterministic(m proto.Message) ([]byte, error) { return deterministic.Marshal(m) }

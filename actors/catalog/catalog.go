@@ -24,6 +24,8 @@ type Config struct {
 	// Loaded, if not nil, is called each time the state machine has been loaded. The simulator's checkers use it to
 	// inspect the catalog and the voters between messages.
 	Loaded func(cat *rules.Catalog, conf func() *raftpb.ConfState)
+	// Direct, if not nil, reads this actor's state between its messages.
+	Direct *Direct
 	// Joined is set on a node that joined its cluster. Such a node may start without a snapshot.
 	Joined   bool
 	Takeover logconf.Takeover
@@ -51,6 +53,7 @@ type Catalog struct {
 	fetches uint64
 	pins    pins // snapshots that are being read
 
+	ended          bool // the actor restarts or stops
 	membersChanged bool
 	registrations  []string // nodes registered by the current batch of entries
 }
@@ -61,10 +64,27 @@ type waitingLookup struct {
 }
 
 // New makes the actor.
-func New(cfg Config) *Catalog { return &Catalog{cfg: cfg} }
+func New(cfg Config) *Catalog {
+	if cfg.Direct == nil {
+		cfg.Direct = &Direct{}
+	}
+	return &Catalog{cfg: cfg}
+}
 
-// Receive handles one message; each case is one line.
+// Receive handles one message, and keeps direct lookups out meanwhile.
 func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
+	d := c.cfg.Direct
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.catalog = nil // stays nil if the actor fails in the middle of a change
+	c.handle(ctx, msg)
+	if c.cat != nil && !c.ended {
+		d.catalog = c
+	}
+}
+
+// handle has one line for each kind of message.
+func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
 		c.onStarted(ctx)
@@ -99,6 +119,7 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 	case *installed:
 		c.onInstalled(ctx, m)
 	case *actor.Restarting, *actor.Stopping:
+		c.ended = true
 		c.abortSnapshot()
 	}
 }
@@ -158,9 +179,12 @@ func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*message
 		c.conf = conf
 		return nil, c.cat.Advance(e.Index)
 	}
-	cmd := &messages.Command{}
-	if err := proto.Unmarshal(e.Data, cmd); err != nil {
-		return nil, model.Errorf(model.CodeCorrupt, "apply", "entry %d is not a command: %w", e.Index, err)
+	cmd := e.Decoded
+	if cmd == nil {
+		cmd = &messages.Command{}
+		if err := proto.Unmarshal(e.Data, cmd); err != nil {
+			return nil, model.Errorf(model.CodeCorrupt, "apply", "entry %d is not a command: %w", e.Index, err)
+		}
 	}
 	result, err := c.cat.Apply(e.Index, cmd)
 	if err != nil {

@@ -31,6 +31,7 @@ type member struct {
 	rig      *rig
 	node     *sim.Node
 	joined   bool
+	direct   Direct
 	received []proto.Message // by its log, its coordinator, and whoever asks for the test
 }
 
@@ -85,7 +86,7 @@ func (m *member) boot(rt runtime.Runtime) error {
 	_, err := rt.SpawnRoot("catalog", func() runtime.Actor {
 		return New(Config{
 			Knows: upgrade.Newest, Path: "catalog", LogPath: "log", CoordinatorPath: "coordinator", ChunkBytes: 100,
-			Joined: m.joined,
+			Joined: m.joined, Direct: &m.direct,
 		})
 	})
 	return err

@@ -36,6 +36,8 @@ type Config struct {
 	Ready       func() (ok bool, reason string)
 	// Outside reports whether the node belongs to no cluster yet. It may be nil.
 	Outside func() bool
+	// StatDirectly answers a lookup without the gateway, or returns nil. It may be nil.
+	StatDirectly func(*messages.Stat) *messages.StatReply
 }
 
 // Client is safe for concurrent use.
@@ -110,10 +112,25 @@ func (c *Client) statChecked(ctx context.Context, tenant, path string) (*message
 	return c.stat(ctx, &messages.Stat{Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Path: path})
 }
 
-func (c *Client) stat(ctx context.Context, msg *messages.Stat) (*messages.StatReply, error) {
-	r, err := consult[*messages.StatReply](ctx, c, "stat", msg)
+func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.StatReply, err error) {
+	if r = c.statDirectly(ctx, msg); r != nil {
+		err = r.Error.Err("stat")
+	} else {
+		r, err = consult[*messages.StatReply](ctx, c, "stat", msg)
+	}
 	c.holders.learn(r.GetVolumes(), r.GetAway())
 	return r, err
+}
+
+// statDirectly returns nil if the gateway must answer.
+func (c *Client) statDirectly(ctx context.Context, msg *messages.Stat) *messages.StatReply {
+	if c.cfg.StatDirectly == nil || ctx.Err() != nil {
+		return nil
+	}
+	if ready, _ := c.Ready(); !ready {
+		return nil
+	}
+	return c.cfg.StatDirectly(msg)
 }
 
 // Delete removes a file. It returns not_found if there is none.

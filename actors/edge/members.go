@@ -28,6 +28,7 @@ type holders struct {
 
 // held is what a reader needs to know of a volume.
 type held struct {
+	from      *messages.VolumeRow
 	members   []string
 	checkLost []*messages.LostRange // content of which the catalog says that no copy exists
 }
@@ -43,7 +44,6 @@ func (h *holders) learn(rows []*messages.VolumeRow, away []string) {
 		h.rows = make(map[uint64]held, len(rows)) // the next replies fill it again
 	}
 	for _, r := range rows {
-		nodes := make([]string, 0, len(r.Members))
 		for _, m := range r.Members {
 			if slices.Contains(away, m.Node) {
 				h.away[m.Node] = true
@@ -51,6 +51,10 @@ func (h *holders) learn(rows []*messages.VolumeRow, away []string) {
 				delete(h.away, m.Node)
 			}
 		}
+		if h.rows[r.Id].from == r {
+			continue // rows never change
+		}
+		nodes := make([]string, 0, len(r.Members))
 		for _, m := range r.Members { // verified copies first: they are known to be whole
 			if m.Verified {
 				nodes = append(nodes, m.Node)
@@ -61,7 +65,7 @@ func (h *holders) learn(rows []*messages.VolumeRow, away []string) {
 				nodes = append(nodes, m.Node)
 			}
 		}
-		h.rows[r.Id] = held{members: nodes, checkLost: r.Lost}
+		h.rows[r.Id] = held{from: r, members: nodes, checkLost: r.Lost}
 	}
 }
 

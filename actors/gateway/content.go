@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -241,7 +240,7 @@ func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
 
 // onAppended records the new extents and commits the writes that are first in their lanes.
 func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsReply) {
-	var ready []*op
+	ready := make([]*op, 0, len(m.Items))
 	retry := false
 	for _, item := range m.Items {
 		o, ok := g.ops[item.Item]
@@ -276,7 +275,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 		return
 	}
 	m := &messages.Commit{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(ops))}
-	bytes := 0
+	bytes, proposed := 0, ctx.WallClock().UnixMilli()
 	for _, o := range ops {
 		if g.ops[o.id] != o {
 			continue
@@ -290,14 +289,14 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 			}
 			o.sequence = g.window.next()
 			o.command.Proposal, o.command.Session, o.command.Sequence = o.id, g.session, o.sequence
-			o.command.ProposedUnixMs = ctx.WallClock().UnixMilli()
+			o.command.ProposedUnixMs = proposed
 		}
 		g.to(ctx, o, committing)
 		c := messages.CopyCommand(o.command) // a message must not change after it was sent
 		c.LowWater, c.Reserved = g.window.low, g.settles(o)
-		if bytes += proto.Size(c); bytes > maxCommitBytes && len(m.Commands) > 0 {
+		if bytes += messages.SizeAtMost(c); bytes > maxCommitBytes && len(m.Commands) > 0 {
 			ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), m)
-			m, bytes = &messages.Commit{Header: &messages.Header{}}, proto.Size(c)
+			m, bytes = &messages.Commit{Header: &messages.Header{}}, messages.SizeAtMost(c)
 		}
 		m.Commands = append(m.Commands, c)
 	}

@@ -27,6 +27,8 @@ type Config struct {
 	Incarnation     uint64 // of the session; grows with each restart of this actor
 	// Announced, if not nil, is called with whether this node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
+	// ShownDirectly, if not nil, returns the applied index of the newest lookup that bypassed this actor.
+	ShownDirectly func() uint64
 
 	DefaultBudget time.Duration // timeout of requests that set none
 	QueueBytes    int64         // limit on body bytes, queued and in flight
@@ -55,6 +57,7 @@ const (
 type Gateway struct {
 	cfg   Config
 	tiers *tier.Table
+	now   time.Time // when the current message arrived; all writes of a group share it
 
 	metered model.Epoch // of the newest master that the metrics have counted
 
@@ -97,6 +100,7 @@ func New(cfg Config) *Gateway {
 
 // Receive handles one message; each case is one line.
 func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
+	g.now = ctx.Now()
 	switch m := msg.(type) {
 	case *actor.Started:
 		g.onStarted(ctx)

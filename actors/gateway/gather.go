@@ -20,7 +20,7 @@ func (g *Gateway) gathers(ctx *runtime.Context) bool {
 		}
 		bytes += len(o.body)
 	}
-	left := g.grouping.Delay(len(g.begin), bytes) - ctx.Now().Sub(g.begin[0].since)
+	left := g.grouping.Delay(len(g.begin), bytes) - g.now.Sub(g.begin[0].since)
 	if left > 0 && g.gatherTimer == nil {
 		g.gatherTimer = ctx.After(left, gatherDue{})
 	}

@@ -95,7 +95,7 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	if o.write == 0 {
 		o.write, o.needs = o.id, uint64(len(o.body))
 	}
-	o.deadline = ctx.Now().Add(g.budget(h))
+	o.deadline = g.now.Add(g.budget(h))
 	g.ops[o.id] = o
 	g.held += int64(len(o.body))
 	if o.small {
@@ -133,7 +133,7 @@ func (g *Gateway) atHead(o *op) bool {
 
 func (g *Gateway) to(ctx *runtime.Context, o *op, s state) {
 	meterStep(ctx, o, s)
-	o.state, o.since = s, ctx.Now()
+	o.state, o.since = s, g.now
 }
 
 // finish replies to the requester, at most once, and commits the writes that are next in o's lanes.
@@ -146,7 +146,7 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 	o.body = nil // queues may still point to o; free the body now
 	g.unreserve(ctx, o, result)
 	if o.small {
-		g.grouping.Ended(ctx.Now().Sub(o.began))
+		g.grouping.Ended(g.now.Sub(o.began))
 	}
 	if o.sequence != 0 {
 		g.window.done(o.sequence)

@@ -81,7 +81,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		g.answerRead(ctx, r, messages.RefusedAnswer(r.item, messages.FromError(err)))
 		return
 	}
-	r.checked, r.deadline = h.GetCheckedOnly(), ctx.Now().Add(patience)
+	r.checked, r.deadline = h.GetCheckedOnly(), g.now.Add(patience)
 	g.reads.waiting = append(g.reads.waiting, r)
 	g.flushReads(ctx)
 }
@@ -147,6 +147,9 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 // flushUnchecked answers from the catalog of this node while there is no master, never from an index older than that of
 // an earlier reply.
 func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
+	if g.cfg.ShownDirectly != nil {
+		g.reads.shown = max(g.reads.shown, g.cfg.ShownDirectly())
+	}
 	if g.reads.shown == 0 && g.master == nil || ctx.Now().Sub(g.reads.lostAt) < uncheckedAfter {
 		return
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -41,7 +42,7 @@ func newPut(m *messages.Put) (*op, error) {
 func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
 	return &messages.FileAttributes{
 		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(),
-		ContentType: f.GetContentType(), Meta: f.GetMeta(),
+		ContentType: f.GetContentType(), Meta: maps.Clone(f.GetMeta()),
 		SizeBytes: f.GetSizeBytes(), Crc32C: f.GetCrc32C(), Conditions: f.GetConditions(),
 		ModifiedUnixMs: f.GetModifiedUnixMs(), LinkStamp: f.GetLinkStamp(),
 	}

@@ -37,6 +37,7 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 	}
 	l.leader, l.term, l.leading = s.Lead, term, leading
 	l.ownTermIndex, l.ownTermDone = 0, false
+	l.encoded = nil
 	if !leading {
 		l.silence.cutOff = false
 		l.dropReads(ctx)

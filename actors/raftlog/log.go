@@ -32,6 +32,8 @@ type Config struct {
 	// OpenWAL opens the write-ahead log. It first closes the one that this actor had open before a restart, so that two
 	// never write to the same directory.
 	OpenWAL func() (*wal.Log, *wal.Recovery, error)
+	// ReadIndex, if not nil, is called with the commit index while reads need no quorum check, else with 0.
+	ReadIndex func(index uint64)
 	// Identity reads node.yaml, and UpdateNode changes it.
 	Identity   func() datadir.NodeFile
 	UpdateNode func(func(*datadir.NodeFile)) error
@@ -78,6 +80,7 @@ type Log struct {
 	held         []heldRead // waiting for an own-term entry
 	reads        map[uint64]heldRead
 	nextRead     uint64
+	encoded      encodedPuts
 
 	conf            *raftpb.ConfState
 	changing        uint64 // index of the newest configuration change
@@ -107,6 +110,9 @@ type heldRead struct {
 
 // New makes the actor.
 func New(cfg Config) *Log {
+	if cfg.ReadIndex == nil {
+		cfg.ReadIndex = func(uint64) {}
+	}
 	return &Log{
 		cfg: cfg, reads: make(map[uint64]heldRead), conf: &raftpb.ConfState{}, peers: newPeers(), silence: newSilence(),
 		history: newHistory(),
@@ -116,8 +122,18 @@ func New(cfg Config) *Log {
 type tick struct{}
 type retryDisk struct{}
 
-// Receive handles one message; each case is one line.
+// Receive handles one message. Meanwhile there is no read index, because any message may add voters or end the lead.
 func (l *Log) Receive(ctx *runtime.Context, msg any) {
+	l.cfg.ReadIndex(0)
+	l.handle(ctx, msg)
+	// The only voter is its own quorum. Raft answers its ReadIndex in the same way.
+	if l.leading && l.ownTermDone && l.alone() && !l.history.givingUp {
+		l.cfg.ReadIndex(l.committed)
+	}
+}
+
+// handle has one line for each kind of message.
+func (l *Log) handle(ctx *runtime.Context, msg any) {
 	if l.history.givingUp {
 		if m, done := msg.(*gaveUp); done {
 			l.onGaveUp(ctx, m)
@@ -127,6 +143,8 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
 		l.onStarted(ctx)
+	case *actor.Restarting, *actor.Stopping:
+		l.leading = false
 	case *walOpened:
 		l.onOpened(ctx, m)
 	case *messages.CatalogLoaded:
@@ -236,6 +254,9 @@ func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 		ctx.Reply(dropped(m, model.Errorf(model.CodeOverloaded, "propose",
 			"the log accepts no commands at the moment: %w", err)))
 		return
+	}
+	for i, c := range m.Commands {
+		l.encoded.add(c, entries[i].Data)
 	}
 	l.advanceAll(ctx)
 }

@@ -151,3 +151,29 @@ func TestLog_ANewLeaderIsNotReadyByWhatItAppliesOfEarlierTerms(t *testing.T) {
 	assert.False(t, next.leading.OwnTermApplied, "it may lack what the old leader had committed")
 	r.until("it is never ready", func() bool { return r.leader().leads() })
 }
+
+func TestLog_OnlyALoneVoterOffersAReadIndexWithoutAQuorumCheck(t *testing.T) {
+	r := newRig(t, 1, 3, 1)
+	m := r.leader()
+	r.command()
+	require.Equal(t, m.now.applied, m.readIndex)
+
+	m.mute = true
+	m.restart(true)
+	r.until("it does not lead again", func() bool { return m.leading.GetLeading() })
+	require.Zero(t, m.readIndex, "it does not know yet what is committed")
+	m.mute = false
+	m.sayApplied()
+	r.command()
+	require.Equal(t, m.now.applied, m.readIndex)
+
+	all := []uint64{m.id, r.members[1].id, r.members[2].id}
+	require.Nil(t, m.change(all[:1], all[1:]))
+	r.world.Run(2 * time.Second)
+	require.NotZero(t, m.readIndex, "learners cannot elect a leader")
+	require.Nil(t, m.change(all, nil))
+	r.until("the voters do not change", func() bool { return len(m.now.conf.Voters) == 3 })
+	for _, each := range r.members {
+		require.Zero(t, each.readIndex, "the other voters could have elected a new leader")
+	}
+}

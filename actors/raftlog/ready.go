@@ -52,6 +52,7 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 			l.advance(ctx)
 			continue
 		}
+		l.ready.entries = make([]wal.Entry, 0, len(rd.Entries))
 		for _, e := range rd.Entries {
 			l.ready.entries = append(l.ready.entries, wal.Entry{
 				Index: e.GetIndex(), Term: e.GetTerm(), Kind: uint8(e.GetType()), Data: e.Data,
@@ -206,7 +207,7 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 		return
 	}
 	direct := l.attached && l.delivered == l.committed
-	out := &messages.ApplyEntries{Term: l.term}
+	out := &messages.ApplyEntries{Term: l.term, Entries: make([]*messages.LogEntry, 0, len(entries))}
 	for _, e := range entries {
 		index := e.GetIndex()
 		if index <= l.committed {
@@ -217,10 +218,11 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 		if l.leading && l.ownTermIndex == 0 && e.GetTerm() == l.term {
 			l.ownTermIndex = index
 		}
+		decoded := l.encoded.take(e.Data)
 		if direct && index == l.delivered+1 {
 			l.delivered = index
 			out.Entries = append(out.Entries, &messages.LogEntry{
-				Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType()),
+				Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType()), Decoded: decoded,
 			})
 		}
 	}

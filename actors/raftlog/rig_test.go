@@ -49,6 +49,9 @@ func (s state) clone() state {
 
 // member is one node; what its disk and its catalog's snapshots hold outlives its crashes.
 type member struct {
+	readIndex uint64 // for direct lookups
+	spared    int    // entries that came decoded
+
 	rig       *rig
 	name      string
 	id        uint64
@@ -119,7 +122,8 @@ func (m *member) boot(rt runtime.Runtime) error {
 
 func (m *member) config(rt runtime.Runtime) Config {
 	return Config{
-		RaftID: m.id, Tick: rigTick, HeartbeatTicks: 10, ElectionTicks: 45, SnapshotEveryBytes: m.every,
+		ReadIndex: func(index uint64) { m.readIndex = index },
+		RaftID:    m.id, Tick: rigTick, HeartbeatTicks: 10, ElectionTicks: 45, SnapshotEveryBytes: m.every,
 		Path: "log", CatalogPath: "catalog", OwnerPath: "owner", CoordinatorPath: "owner",
 		OpenWAL:    func() (*wal.Log, *wal.Recovery, error) { return m.open(rt.FS()) },
 		Identity:   func() datadir.NodeFile { return m.file },
@@ -255,6 +259,10 @@ func (m *member) apply(ctx *runtime.Context, x *messages.ApplyEntries) {
 		if e.Kind == 0 && len(e.Data) > 0 {
 			cmd := &messages.Command{}
 			require.NoError(t, proto.Unmarshal(e.Data, cmd))
+			if e.Decoded != nil {
+				require.True(t, proto.Equal(cmd, e.Decoded), "%s gets another command than its log has", m.name)
+				m.spared++
+			}
 			m.now.proposals = append(m.now.proposals, cmd.Proposal)
 		}
 		m.now.applied, m.now.term, m.now.conf, m.behind = e.Index, e.Term, conf, false

@@ -214,3 +214,29 @@ func TestLog_AppliedEntriesCanBeReadBack(t *testing.T) {
 	require.NotEmpty(t, read.Entries)
 	assert.Equal(t, m.now.applied, read.Entries[len(read.Entries)-1].Index)
 }
+
+func TestLog_ALeaderHandsItsPutsToTheCatalogDecoded(t *testing.T) {
+	r := newRig(t, 1, 3, 3)
+	m := r.leader()
+	put := func() uint64 {
+		r.proposed += 2
+		m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{
+			{Proposal: r.proposed - 1},
+			{Proposal: r.proposed, Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{}}},
+		}})
+		return r.proposed
+	}
+	r.world.Isolate(m.node.ID())
+	lost := put()
+	r.until("it goes on leading", func() bool { return !m.leads() })
+	r.command()
+	r.world.HealAll()
+	r.world.Run(2 * time.Second)
+	r.leader().ask(&messages.TransferLeadership{Header: &messages.Header{Request: 1}, RaftId: m.id})
+	r.until("it does not lead again", m.leads)
+	put()
+	last := put()
+	r.until("they are not applied", func() bool { return m.applied(last) })
+	require.False(t, m.applied(lost))
+	require.Equal(t, 2, m.spared, "the lost put blocks the later ones")
+}

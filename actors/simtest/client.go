@@ -192,18 +192,39 @@ func (c *client) send(ctx *runtime.Context) {
 	default:
 		s.req = &messages.FinishUpload{Header: h, Upload: s.upload, File: s.file}
 	}
-	ctx.Request(c.gateway(ctx), s.req)
+	entry := c.entry()
+	if reply := c.statDirectly(entry); reply != nil {
+		c.story.count("direct lookup")
+		ctx.Send(ctx.Self(), reply)
+	} else {
+		ctx.Request(ctx.Runtime().Peer(entry.name, gatewayPath), s.req)
+	}
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
 
-// gateway returns the gateway of this client's host, or of another host if that one is gone.
+// statDirectly tries every second lookup without the gateway, as actors/edge does. It returns nil if the gateway must
+// answer.
+func (c *client) statDirectly(entry *host) *messages.StatReply {
+	stat, ok := c.now.req.(*messages.Stat)
+	if !ok || c.request%2 == 0 || !entry.node.Up() || !entry.ready || entry.data == nil {
+		return nil
+	}
+	return entry.data.Lookups.Stat(stat)
+}
+
+// gateway returns the gateway of entry.
 func (c *client) gateway(ctx *runtime.Context) *actor.PID {
+	return ctx.Runtime().Peer(c.entry().name, gatewayPath)
+}
+
+// entry returns this client's host, or another host if that one is gone.
+func (c *client) entry() *host {
 	entry := c.story.hosts[c.at]
 	if entry.gone {
 		entry = c.story.anyHost()
 	}
 	c.life = fmt.Sprintf("%s.%d", entry.name, entry.node.Incarnation())
-	return ctx.Runtime().Peer(entry.name, gatewayPath)
+	return entry
 }
 
 // mine reports whether an answer is one that this client still waits for.

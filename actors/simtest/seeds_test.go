@@ -40,6 +40,7 @@ func TestSeeds(t *testing.T) {
 		assert.NotZero(t, fired["volume dropped"], "compaction never dropped a volume")
 		assert.NotZero(t, fired["refused by a quota"], "no limit was ever met")
 		assert.NotZero(t, fired["refused item of a batch"], "no batch was ever refused in part")
+		assert.NotZero(t, fired["direct lookup"], "all lookups went through the gateway")
 		assert.NotZero(t, fired["burst"], "no client ever sent several writes at a time")
 	}
 	allFired(t, mustFaults(1), fired, n)

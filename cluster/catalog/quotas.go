@@ -54,7 +54,7 @@ func (c *Catalog) removeQuota(e entry, remove *messages.RemoveQuota) *messages.C
 
 // forgetEmpty removes the row of a tenant without files, limit and idempotency keys.
 func (c *Catalog) forgetEmpty(t *tenant) {
-	if proto.Equal(t.row, &messages.TenantRow{}) {
+	if t.row.Files == 0 && proto.Equal(t.row, &messages.TenantRow{}) {
 		t.gone = true
 		delete(c.tenants, t.name)
 		c.remove(t.key())

@@ -42,6 +42,10 @@ var exceptions = []exception{
 		"test code that runs on both runtimes, on real threads on the live one",
 	},
 	{
+		"actors/catalog/direct.go", []string{"lock"},
+		"lookups read the catalog between two messages, where the simulator's clients make them too",
+	},
+	{
 		"actors/links", []string{"lock"},
 		"blocking code above the edge, on goroutines that its Env starts; it holds no lock while it waits",
 	},

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog"
@@ -43,7 +42,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		return
 	}
 	out := &messages.Propose{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(m.Commands))}
-	to, now, bytes := ctx.Sender(), ctx.Now(), 0
+	to, now, date, bytes := ctx.Sender(), ctx.Now(), ctx.WallClock().UnixMilli(), 0
 	for _, cmd := range admitted(ctx, m) {
 		if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) {
 			ctx.Reply(&messages.CommitReply{
@@ -67,8 +66,8 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		c.arrived(cmd)
 		own = messages.CopyCommand(own)
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
-		own.ProposedUnixMs = ctx.WallClock().UnixMilli() // one clock dates all versions, whichever node took the write
-		if bytes += proto.Size(own); bytes > maxProposeBytes && len(out.Commands) > 0 {
+		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
+		if bytes += messages.SizeAtMost(own); bytes > maxProposeBytes && len(out.Commands) > 0 {
 			ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), out)
 			out, bytes = &messages.Propose{Header: &messages.Header{}}, 0
 		}
@@ -99,7 +98,8 @@ func (c *Coordinator) arrived(cmd *messages.Command) {
 		extents = append(extents, m.To)
 	}
 	for _, e := range extents {
-		for _, open := range c.usable {
+		for _, tier := range model.Tiers {
+			open := c.usable[tier]
 			for i := range open {
 				if open[i].Volume == e.Volume {
 					open[i].Outstanding = max(0, open[i].Outstanding-int64(e.BodyBytes))

@@ -20,15 +20,15 @@ func (c *Coordinator) grant(
 	ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes,
 ) *messages.BeginGrant {
 	g := &messages.BeginGrant{Item: item.Item}
-	tier := model.Tier(item.Tier)
+	tier, now := model.Tier(item.Tier), ctx.Now()
 	open, full := c.withRoom(c.usable[tier], item)
-	i, ok := c.choose(ctx.Now(), open, item, given[batchOf(session, item)])
+	i, ok := c.choose(now, open, item, given[batchOf(session, item)])
 	switch {
 	case ok && tier == model.TierCritical && c.standby.GetStanding() && !c.standby.GetInContact():
 		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"the standby is out of contact, and tier 1 is not acknowledged without it; "+
 				"start it, or remove it from the cluster"))
-	case ok && tier == model.TierCritical && c.awaitCopies(ctx.Now(), open[i].Volume):
+	case ok && tier == model.TierCritical && c.awaitCopies(now, open[i].Volume):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume with more copies is being opened"))
 	case ok:

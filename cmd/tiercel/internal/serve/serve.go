@@ -190,7 +190,7 @@ func (s *serving) open(ctx context.Context) error {
 		Asker: s.node.Edge(), Gateway: s.node.Local(actors.GatewayPath), Volumes: s.data.Volumes,
 		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.WorkerPath) },
 		Catalog: actors.Catalog(s.node), History: s.node.Local(actors.HistoryPath),
-		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady,
+		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 	})
 	s.registerMetrics()
