@@ -89,8 +89,8 @@ func (c *call) action() *Action {
 	}
 	a := c.auditAction()
 	a.Subject, a.Outcome, a.Status = c.subject(), Done, c.ctx.Response.StatusCode()
-	if len(c.said) > 0 {
-		a.Body = withoutSecrets(c.said[:min(len(c.said), maxAuditedBodyBytes)])
+	if len(c.auditBody) > 0 {
+		a.Body = withoutSecrets(c.auditBody[:min(len(c.auditBody), maxAuditedBodyBytes)])
 	}
 	if c.failed != "" {
 		a.Outcome = string(c.failed)

@@ -40,7 +40,7 @@ type call struct {
 	streaming   bool       // a body stream will record the end of the request
 	withdrawn   bool       // only an Expect check; the handler records the request
 	longPath    bool       // only a file that S3 has stored can have the path
-	said        []byte     // the JSON body, for the audit log
+	auditBody   []byte     // the JSON body, for the audit log
 	failed      model.Code // of the error that was answered
 }
 
@@ -65,7 +65,7 @@ func (s *Server) handle(rt *route) fasthttp.RequestHandler {
 func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 	c := calls.Get().(*call)
 	c.s, c.ctx, c.route, c.start = s, ctx, rt, time.Now()
-	c.streaming, c.withdrawn, c.who, c.said, c.failed = false, false, nil, nil, ""
+	c.streaming, c.withdrawn, c.who, c.auditBody, c.failed = false, false, nil, nil, ""
 	c.h.reset()
 	c.id = s.appendRequestID(c.idBuf[:0])
 	if c.conn = connOf(ctx.Conn()); c.conn != nil {
@@ -103,7 +103,7 @@ func (c *call) end() {
 		c.s.inFlight.Add(-1)
 	}
 	c.h.reset()
-	c.ctx, c.conn, c.route, c.path, c.query, c.who, c.said = nil, nil, nil, nil, nil, nil, nil
+	c.ctx, c.conn, c.route, c.path, c.query, c.who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.digests, c.body, c.longPath = nil, nil, false
 	calls.Put(c)
 }
@@ -120,7 +120,7 @@ func (c *call) leaveBody() {
 		c.ctx.SetConnectionClose()
 	}
 	if c.body != nil && c.streaming {
-		c.conn.discardBeside()
+		c.conn.discardInBackground()
 	}
 	c.conn.linger.Store(true)
 }

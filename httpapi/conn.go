@@ -30,17 +30,17 @@ type conn struct {
 	owner  *listener
 	source ipKey
 
-	pacing    bool  // a body is being read: our deadlines hold
-	taken     int64 // bytes of that body that have come out of its framing
-	armed     bool  // the read deadline is ours
-	ended     bool  // the client sends no more; read by the goroutine that reads
-	in, out   transfer
-	discarded atomic.Int64  // bytes of bodies that no handler read
-	beside    chan struct{} // closed when discardBeside is done; nil if it was not called
-	sawBytes  atomic.Bool
-	linger    atomic.Bool // the client may still be sending: see Close
-	once      sync.Once
-	closeErr  error
+	pacing      bool  // a body is being read: our deadlines hold
+	taken       int64 // bytes of that body that have come out of its framing
+	armed       bool  // the read deadline is ours
+	ended       bool  // the client sends no more; read by the goroutine that reads
+	in, out     transfer
+	discarded   atomic.Int64  // bytes of bodies that no handler read
+	discardDone chan struct{} // closed when discardInBackground is done; nil if it was not called
+	sawBytes    atomic.Bool
+	linger      atomic.Bool // the client may still be sending: see Close
+	once        sync.Once
+	closeErr    error
 
 	meter meter
 }
@@ -200,21 +200,21 @@ func (c *conn) lingerOn(longest time.Duration) {
 	if !ok || half.CloseWrite() != nil {
 		return
 	}
-	if c.beside != nil {
-		<-c.beside
+	if c.discardDone != nil {
+		<-c.discardDone
 		return
 	}
 	c.discard(longest)
 }
 
-// discardBeside drops what the client still sends while a long answer is written: a client
+// discardInBackground drops what the client still sends while a long answer is written: a client
 // that reads only once it has sent everything would otherwise wait for us, and we for it.
 // Nobody may read from the connection afterwards.
-func (c *conn) discardBeside() {
-	c.beside = make(chan struct{})
+func (c *conn) discardInBackground() {
+	c.discardDone = make(chan struct{})
 	c.linger.Store(true)
 	go func() {
-		defer close(c.beside)
+		defer close(c.discardDone)
 		c.discard(lingerTime)
 	}()
 }
@@ -227,18 +227,18 @@ func (c *conn) discard(longest time.Duration) {
 	buf := discards.Get().(*[64 << 10]byte)
 	defer discards.Put(buf)
 	began := time.Now()
-	for heard := began; c.discarded.Load() < lingerBytes; {
+	for seenAt := began; c.discarded.Load() < lingerBytes; {
 		if c.owner.closed() {
 			longest = min(longest, lingerCheck)
 		}
 		now := time.Now()
-		wait := min(c.owner.limits.LingerTimeout-now.Sub(heard), longest-now.Sub(began), lingerCheck)
+		wait := min(c.owner.limits.LingerTimeout-now.Sub(seenAt), longest-now.Sub(began), lingerCheck)
 		if wait <= 0 || c.Conn.SetReadDeadline(now.Add(wait)) != nil {
 			return
 		}
 		n, err := c.Conn.Read(buf[:])
 		if n > 0 {
-			heard = time.Now()
+			seenAt = time.Now()
 			c.discarded.Add(int64(n))
 			c.owner.received(n)
 			c.meter.received(n)

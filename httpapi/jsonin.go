@@ -145,7 +145,7 @@ func (c *call) readJSON() ([]byte, error) {
 	case len(text) > maxJSONBytes:
 		return nil, errJSONTooLarge()
 	}
-	c.said = text
+	c.auditBody = text
 	return text, nil
 }
 

@@ -53,14 +53,14 @@ type Catalog struct {
 	fetches uint64
 	pins    pins // snapshots that are being read
 
-	ended          bool // the actor restarts or stops
-	membersChanged bool
-	registrations  []string // nodes registered by the current batch of entries
+	ended             bool // the actor restarts or stops
+	logMembersChanged bool
+	registrations     []string // nodes registered by the current batch of entries
 }
 
 type waitingLookup struct {
 	from *actor.PID
-	ask  *messages.Lookup
+	req  *messages.Lookup
 }
 
 // New makes the actor.
@@ -157,7 +157,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 		}
 	}
 	c.cat.End()
-	if c.membersChanged || len(c.registrations) > 0 {
+	if c.logMembersChanged || len(c.registrations) > 0 {
 		c.registered(ctx)
 	}
 	ctx.Reply(&messages.EntriesApplied{Applied: c.cat.Applied()})
@@ -190,7 +190,7 @@ func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*message
 	if err != nil {
 		return nil, err
 	}
-	c.membersChanged = c.membersChanged || changesLogMembers(cmd)
+	c.logMembersChanged = c.logMembersChanged || changesLogMembers(cmd)
 	if r := cmd.GetRegisterWorker(); r != nil && result.GetCode() == "" {
 		c.registrations = append(c.registrations, r.Node)
 	}

@@ -9,7 +9,7 @@ import (
 // registered sends the log the workers that a batch of entries has registered, or all workers if the membership may
 // have changed in other ways.
 func (c *Catalog) registered(ctx *runtime.Context) {
-	if c.membersChanged {
+	if c.logMembersChanged {
 		c.publishLogMembers(ctx)
 		return
 	}
@@ -28,7 +28,7 @@ func (c *Catalog) registered(ctx *runtime.Context) {
 // publishLogMembers sends the log each node's Raft id, and gives the runtime each node's last registered address. The
 // runtime ignores an address if it knows a newer one.
 func (c *Catalog) publishLogMembers(ctx *runtime.Context) {
-	c.membersChanged, c.registrations = false, c.registrations[:0]
+	c.logMembersChanged, c.registrations = false, c.registrations[:0]
 	out := &messages.LogMembers{}
 	nodes, rows := c.cat.Workers()
 	for i, row := range rows {

@@ -37,7 +37,7 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 			"too many lookups are waiting for the catalog to catch up"))
 		return
 	}
-	c.waiting = append(c.waiting, waitingLookup{from: ctx.Sender(), ask: m})
+	c.waiting = append(c.waiting, waitingLookup{from: ctx.Sender(), req: m})
 }
 
 func (c *Catalog) answerWaiting(ctx *runtime.Context) {
@@ -46,8 +46,8 @@ func (c *Catalog) answerWaiting(ctx *runtime.Context) {
 	}
 	kept := c.waiting[:0]
 	for _, w := range c.waiting {
-		if c.cat.Applied() >= w.ask.MinApplied {
-			c.answer(ctx, w.from, w.ask)
+		if c.cat.Applied() >= w.req.MinApplied {
+			c.answer(ctx, w.from, w.req)
 		} else {
 			kept = append(kept, w)
 		}

@@ -18,8 +18,8 @@ import (
 type BatchAnswer = func(index int, path string, reply *messages.PutReply, err error)
 
 // PutBatch stores many files. It gathers items in groups and sends them to the gateway while it reads the next (see
-// goesOut). The groups under way have at most model.MaxBatchGroupItems items and one extent of content together. Items
-// larger than one extent are stored one by one, as by Put.
+// shouldFlush). The groups under way have at most model.MaxBatchGroupItems items and one extent of content together.
+// Items larger than one extent are stored one by one, as by Put.
 //
 // An item that is refused does not fail the others. PutBatch returns what ended the batch early: a broken body, no
 // credit, or no master. Items before that point have been answered, those after it were not read.
@@ -89,9 +89,9 @@ const (
 	pieceClass             = 2 // of buffers with pieceBytes
 )
 
-// goesOut reports whether a group that is being read goes to the gateway before an item with next bytes. If not, it
+// shouldFlush reports whether a group that is being read goes to the gateway before an item with next bytes. If not, it
 // goes on to grow.
-func (b *batching) goesOut(next int64) bool {
+func (b *batching) shouldFlush(next int64) bool {
 	items, size := len(b.group.items), b.group.size()
 	if len(b.underWay) == 0 {
 		return items >= firstItems || size >= firstBytes
@@ -127,7 +127,7 @@ func (b *batching) take(it *model.BatchItem) error {
 	if err := b.reap(); err != nil {
 		return err
 	}
-	if len(b.group.items) == model.MaxBatchGroupItems || b.goesOut(it.Size) {
+	if len(b.group.items) == model.MaxBatchGroupItems || b.shouldFlush(it.Size) {
 		if err := b.flush(); err != nil {
 			return err
 		}

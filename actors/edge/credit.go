@@ -17,9 +17,9 @@ var classes = [...]int{credit.WholeBytes, credit.SmallBytes, 512 << 10, model.Ma
 // bodyCredit bounds the memory of all bodies under way.
 type bodyCredit struct {
 	*credit.Credit
-	pools    [len(classes)]sync.Pool
-	patience time.Duration // how long a body waits before Crowded reports it
-	starved  atomic.Int64  // bodies that have waited for longer
+	pools        [len(classes)]sync.Pool
+	crowdedAfter time.Duration // how long a body waits before Crowded reports it
+	starved      atomic.Int64  // bodies that have waited for longer
 }
 
 // Crowded reports whether a body has been waiting for memory for more than a few seconds.
@@ -30,7 +30,7 @@ func (c *Client) BodyMemory() (held, limit int64) { return c.credit.Use() }
 
 func newCredit(bytes int64) *bodyCredit {
 	const least = 4 * model.MaxExtentBytes
-	return &bodyCredit{Credit: credit.New(max(bytes, least), least), patience: 5 * time.Second}
+	return &bodyCredit{Credit: credit.New(max(bytes, least), least), crowdedAfter: 5 * time.Second}
 }
 
 // buffer holds a piece of a body. It counts against the credit with its whole capacity.
@@ -63,7 +63,7 @@ func (c *bodyCredit) acquire(ctx context.Context, from credit.Part, class int) (
 	if b := c.try(from, class); b != nil {
 		return b, nil
 	}
-	late := time.AfterFunc(c.patience, func() { c.starved.Add(1) })
+	late := time.AfterFunc(c.crowdedAfter, func() { c.starved.Add(1) })
 	err := c.Wait(ctx, from, int64(classes[class]))
 	if !late.Stop() {
 		c.starved.Add(-1)

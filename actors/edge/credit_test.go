@@ -72,8 +72,8 @@ func TestCrowded_UntilNoBodyHasWaitedForLong(t *testing.T) {
 	assert.False(t, c.Crowded(), "all is in use, and nobody waits")
 
 	got := make(chan error)
-	wait := func(patience time.Duration) {
-		c.credit.patience = patience
+	wait := func(timeout time.Duration) {
+		c.credit.crowdedAfter = timeout
 		go func() {
 			_, err := c.buffer(t.Context(), credit.Shared, len(classes)-1)
 			got <- err

@@ -14,9 +14,9 @@ import (
 // refuses the write. If it denies a tier, the present licence is read before the write is refused.
 type licensed = atomic.Pointer[messages.LicenseRow]
 
-// licensePatience limits the wait for the licence before a write. Without an answer the write continues, and the log
+// licenseTimeout limits the wait for the licence before a write. Without an answer the write continues, and the log
 // checks it.
-const licensePatience = 2 * time.Second
+const licenseTimeout = 2 * time.Second
 
 // checkTier returns an error if a tier is requested by name and not licensed, so that its body need not be read.
 func (c *Client) checkTier(ctx context.Context, t model.Tier) error {
@@ -31,7 +31,7 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	if !t.Valid() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, licensePatience)
+	ctx, cancel := context.WithTimeout(ctx, licenseTimeout)
 	defer cancel()
 	now, err := c.Cluster(ctx)
 	if err != nil || now.Unchecked || now.Cluster == nil {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// localPatience is how long a read of this node's disk may take if other members have the content, too.
-	localPatience = time.Second
+	// localTimeout is how long a read of this node's disk may take if other members have the content, too.
+	localTimeout = time.Second
 	// localPause is how long after its last answer a disk counts as working, and how often a hanging one is tried
 	// again.
 	localPause = time.Second
@@ -50,7 +50,7 @@ func (l *localReads) hangs(now time.Time) bool {
 		return false
 	}
 	for i := range l.slots {
-		if began := l.slots[i].Load(); began != 0 && at-began > int64(localPatience) {
+		if began := l.slots[i].Load(); began != 0 && at-began > int64(localTimeout) {
 			waits = true
 			break
 		}
@@ -65,7 +65,7 @@ func (l *localReads) hangs(now time.Time) bool {
 // pieces holds buffers for reads that may have to be abandoned.
 var pieces = sync.Pool{New: func() any { return new([]byte) }}
 
-// readHere reads from this node's copy. If other members have the content, too, it gives up after localPatience. The
+// readHere reads from this node's copy. If other members have the content, too, it gives up after localTimeout. The
 // abandoned read then goes on in a buffer of its own.
 func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, others bool) ([]byte, error) {
 	read := func(dst []byte) ([]byte, error) {
@@ -96,7 +96,7 @@ func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, other
 			pieces.Put(r.piece)
 		}
 	}()
-	timer := time.NewTimer(localPatience)
+	timer := time.NewTimer(localTimeout)
 	defer timer.Stop()
 	select {
 	case r := <-done:

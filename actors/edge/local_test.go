@@ -13,9 +13,9 @@ func TestLocalReads_OneThatHangsSendsTheNextElsewhere(t *testing.T) {
 	after := func(d time.Duration) time.Time { return now.Add(d) }
 	assert.False(t, l.hangs(now), "nothing was read yet")
 	stuck := l.begin(now)
-	assert.False(t, l.hangs(after(localPatience)), "it may still come")
+	assert.False(t, l.hangs(after(localTimeout)), "it may still come")
 
-	late := after(localPatience + 2*localPause)
+	late := after(localTimeout + 2*localPause)
 	assert.False(t, l.hangs(late), "one is tried")
 	l.begin(late)
 	assert.True(t, l.hangs(late.Add(time.Millisecond)), "and the others are not")

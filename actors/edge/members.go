@@ -29,7 +29,7 @@ type holders struct {
 // held is what a reader needs to know of a volume.
 type held struct {
 	from      *messages.VolumeRow
-	members   []string
+	replicas  []string
 	checkLost []*messages.LostRange // content of which the catalog says that no copy exists
 }
 
@@ -65,7 +65,7 @@ func (h *holders) learn(rows []*messages.VolumeRow, away []string) {
 				nodes = append(nodes, m.Node)
 			}
 		}
-		h.rows[r.Id] = held{from: r, members: nodes, checkLost: r.Lost}
+		h.rows[r.Id] = held{from: r, replicas: nodes, checkLost: r.Lost}
 	}
 }
 
@@ -115,7 +115,7 @@ func (h *holders) order(nodes []string, from uint64) []string {
 
 // Remote reports whether an extent has to be read from other nodes.
 func (c *Client) Remote(e *messages.Extent) bool {
-	members := c.holders.of(e.Volume).members
+	members := c.holders.of(e.Volume).replicas
 	return len(members) > 0 && !slices.Contains(members, c.cfg.Node)
 }
 
@@ -128,9 +128,9 @@ func (h *holders) of(volume uint64) held {
 // How long a reader waits for one member. In the first round it soon tries the next member. Members that are away get a
 // short try after the others, because they may have just come back. The last round is patient.
 const (
-	firstPatience = time.Second
-	awayPatience  = 200 * time.Millisecond
-	lastPatience  = 5 * time.Second
+	firstTimeout = time.Second
+	awayTimeout  = 200 * time.Millisecond
+	lastTimeout  = 5 * time.Second
 )
 
 // ReadExtent appends the verified content bytes [from, to) of an extent to dst. It reads this node's copy, or else that
@@ -142,19 +142,19 @@ const (
 // reached.
 func (c *Client) ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
 	known := c.holders.of(e.Volume)
-	out, err := c.readMembers(ctx, known, e, from, to, dst)
+	out, err := c.readReplicas(ctx, known, e, from, to, dst)
 	if err == nil || model.CodeOf(err) == model.CodeInvalidArgument || known.hasLost(e) || ctx.Err() != nil {
 		return out, err
 	}
-	now, there, askErr := c.refreshMembers(ctx, e.Volume)
+	now, there, askErr := c.refreshReplicas(ctx, e.Volume)
 	switch {
-	case askErr != nil || there && slices.Equal(now.members, known.members) && !now.hasLost(e):
+	case askErr != nil || there && slices.Equal(now.replicas, known.replicas) && !now.hasLost(e):
 		return dst, err
 	case !there:
 		return dst, model.Errorf(model.CodeNotFound, "read",
 			"volume %d was given up; what it held is elsewhere", e.Volume)
 	}
-	return c.readMembers(ctx, now, e, from, to, dst)
+	return c.readReplicas(ctx, now, e, from, to, dst)
 }
 
 // hasLost reports whether the catalog says that an extent is lost.
@@ -162,8 +162,8 @@ func (h held) hasLost(e *messages.Extent) bool {
 	return catalog.ExtentState(&messages.VolumeRow{Id: e.Volume, Lost: h.checkLost}, e) == catalog.ExtentLost
 }
 
-// refreshMembers reads a volume's row again. there is false if the volume was dropped.
-func (c *Client) refreshMembers(ctx context.Context, volume uint64) (now held, there bool, err error) {
+// refreshReplicas reads a volume's row again. there is false if the volume was dropped.
+func (c *Client) refreshReplicas(ctx context.Context, volume uint64) (now held, there bool, err error) {
 	r, err := consult[*messages.DescribeVolumesReply](ctx, c, "read", &messages.DescribeVolumes{
 		Header: &messages.Header{}, Volumes: []uint64{volume},
 	})
@@ -180,15 +180,15 @@ func (c *Client) refreshMembers(ctx context.Context, volume uint64) (now held, t
 	return held{}, false, nil
 }
 
-// readMembers reads from this node's copy if it has one, then from the other members.
-func (c *Client) readMembers(
+// readReplicas reads from this node's copy if it has one, then from the other members.
+func (c *Client) readReplicas(
 	ctx context.Context, known held, e *messages.Extent, from, to uint64, dst []byte,
 ) ([]byte, error) {
 	if known.hasLost(e) {
 		return dst, model.Errorf(model.CodeCorrupt, "read",
 			"a piece of the file was lost with the only disk that held it; delete the file or store it again")
 	}
-	members := known.members
+	members := known.replicas
 	failed := make(failures, len(members))
 	if len(members) == 0 || slices.Contains(members, c.cfg.Node) {
 		out, err := c.readHere(e, from, to, dst, len(members) > 1)
@@ -211,11 +211,11 @@ func (c *Client) readMembers(
 	}
 	here = c.holders.order(here, from)
 	for _, round := range []struct {
-		nodes    []string
-		patience time.Duration
-	}{{here, firstPatience}, {away, awayPatience}, {here, lastPatience}} {
+		nodes          []string
+		replicaTimeout time.Duration
+	}{{here, firstTimeout}, {away, awayTimeout}, {here, lastTimeout}} {
 		for _, node := range round.nodes {
-			out, err := c.readFrom(ctx, node, round.patience, &messages.ReadExtent{
+			out, err := c.readFrom(ctx, node, round.replicaTimeout, &messages.ReadExtent{
 				Header: &messages.Header{}, Extent: e, From: from, To: to,
 			}, dst)
 			if err == nil || ctx.Err() != nil {
@@ -231,9 +231,9 @@ func (c *Client) readMembers(
 
 // readFrom reads from the worker of another node.
 func (c *Client) readFrom(
-	ctx context.Context, node string, patience time.Duration, msg *messages.ReadExtent, dst []byte,
+	ctx context.Context, node string, timeout time.Duration, msg *messages.ReadExtent, dst []byte,
 ) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answer, err := c.cfg.Asker.Ask(ctx, c.cfg.Worker(model.NodeID(node)), msg)
 	if err != nil {
@@ -254,7 +254,7 @@ func (c *Client) readFrom(
 
 // ReadAside reads an extent from any copy of its volume that a node still has, including copies in quarantine.
 func (c *Client) ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error) {
-	return c.readFrom(ctx, node, lastPatience, &messages.ReadExtent{
+	return c.readFrom(ctx, node, lastTimeout, &messages.ReadExtent{
 		Header: &messages.Header{}, Extent: e, To: e.BodyBytes, Aside: true,
 	}, nil)
 }

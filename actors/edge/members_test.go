@@ -41,7 +41,7 @@ func (s slowMember) read(t *testing.T) ([]byte, error) {
 }
 
 func TestReadExtent_AMemberThatIsSlowIsGivenMoreTimeWhenNobodyIsFaster(t *testing.T) {
-	out, err := slowMember{takes: 2 * firstPatience}.read(t)
+	out, err := slowMember{takes: 2 * firstTimeout}.read(t)
 	require.NoError(t, err)
 	assert.Equal(t, "0123456789", string(out))
 }

@@ -216,7 +216,7 @@ func TestReadExtent_DoesNotWaitForAHolderThatIsKnownToBeAway(t *testing.T) {
 	_, err := c.ReadExtent(t.Context(), piece(7, 7), 0, 7, nil)
 	assert.Equal(t, model.CodeUnavailable, model.CodeOf(err))
 	assert.ErrorContains(t, err, "n-2")
-	assert.Less(t, time.Since(began), firstPatience+lastPatience, "nobody waits as for one that may answer")
+	assert.Less(t, time.Since(began), firstTimeout+lastTimeout, "nobody waits as for one that may answer")
 	_, err = c.ReadExtent(t.Context(), piece(8, 7), 0, 7, nil)
 	require.NoError(t, err)
 	assert.Equal(t, 2, f.reads, "the holder that is there is asked first")

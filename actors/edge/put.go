@@ -16,9 +16,9 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// digestBesideBytes is the size from which a body with a digest is stored as an upload. That costs more messages, but
+// parallelDigestBytes is the size from which a body with a digest is stored as an upload. That costs more messages, but
 // the digest is computed during the write and not before it.
-const digestBesideBytes = 2 << 20
+const parallelDigestBytes = 2 << 20
 
 // Put stores one file. It reads the body once, in bounded memory. It stores nothing if the body ends early or has
 // another checksum than announced.
@@ -82,7 +82,7 @@ type putting struct {
 
 // read reads the body and sends all parts but the last, which stays in p.buf.
 func (p *putting) read(ctx context.Context) (err error) {
-	if p.req.Size > model.MaxExtentBytes || p.req.Digest != nil && p.req.Size >= digestBesideBytes {
+	if p.req.Size > model.MaxExtentBytes || p.req.Digest != nil && p.req.Size >= parallelDigestBytes {
 		// Read nothing of a large body before a master has accepted the upload.
 		if err := p.open(ctx); err != nil {
 			return err

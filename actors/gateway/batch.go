@@ -35,7 +35,7 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 		o, err := newPut(item)
 		o.batch = number
 		o.reply = func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
-			b.settle(ctx, i, g.outcomeOfPut(o, result, err))
+			b.recordOutcome(ctx, i, g.outcomeOfPut(o, result, err))
 		}
 		if err != nil {
 			o.reply(g, ctx, o, nil, err)
@@ -49,8 +49,8 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 	g.flushBegin(ctx)
 }
 
-// settle records the outcome of item i, and replies once all items have one.
-func (b *putBatch) settle(ctx *runtime.Context, i int, outcome *messages.PutReply) {
+// recordOutcome records the outcome of item i, and replies once all items have one.
+func (b *putBatch) recordOutcome(ctx *runtime.Context, i int, outcome *messages.PutReply) {
 	b.items[i] = outcome
 	if b.left--; b.left == 0 {
 		ctx.Send(b.from, &messages.PutBatchReply{Header: &messages.Header{Request: b.request}, Items: b.items})

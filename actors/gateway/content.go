@@ -164,7 +164,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			batches[t], bytes[t] = b, 0
 		}
 		bytes[t] += len(o.body)
-		o.volume, o.members = grant.Volume, grant.Members
+		o.volume, o.replicas = grant.Volume, grant.Members
 		o.appends++
 		g.to(ctx, o, appending)
 		b.Items = append(b.Items, &messages.AppendItem{
@@ -293,7 +293,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 		}
 		g.to(ctx, o, committing)
 		c := messages.CopyCommand(o.command) // a message must not change after it was sent
-		c.LowWater, c.Reserved = g.window.low, g.settles(o)
+		c.LowWater, c.Reserved = g.window.low, g.reservationEndedBy(o)
 		if bytes += messages.SizeAtMost(c); bytes > maxCommitBytes && len(m.Commands) > 0 {
 			ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), m)
 			m, bytes = &messages.Commit{Header: &messages.Header{}}, messages.SizeAtMost(c)
@@ -318,16 +318,16 @@ func (g *Gateway) onCommitted(ctx *runtime.Context, m *messages.CommitReply) {
 		}
 		if out.Dropped {
 			// It never entered the log; the same sequence goes again at the next sweep.
-			o.since = ctx.Now().Add(retryPause - stepPatience)
+			o.since = ctx.Now().Add(retryPause - stepTimeout)
 			continue
 		}
 		o.index = out.Index
-		g.settle(ctx, o, out.Result)
+		g.finishOrRetry(ctx, o, out.Result)
 	}
 }
 
-// settle ends an op by its result, or sends its content to another volume.
-func (g *Gateway) settle(ctx *runtime.Context, o *op, result *messages.CommandResult) {
+// finishOrRetry ends an op by its result, or sends its content to another volume.
+func (g *Gateway) finishOrRetry(ctx *runtime.Context, o *op, result *messages.CommandResult) {
 	err := result.Err("commit")
 	switch {
 	case err == nil:

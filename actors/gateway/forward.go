@@ -27,11 +27,11 @@ type forward struct {
 
 const maxForwards = 1000
 
-// questionPatience is how long a status query waits for a master. It is longer than a failover takes.
-const questionPatience = 5 * time.Second
+// queryTimeout is how long a status query waits for a master. It is longer than a failover takes.
+const queryTimeout = 5 * time.Second
 
-// orderPatience is how long a request that changes something waits for a master.
-const orderPatience = 15 * time.Second
+// changeTimeout is how long a request that changes something waits for a master.
+const changeTimeout = 15 * time.Second
 
 // onOperator carries requests of operators to the master, and its replies back.
 func (g *Gateway) onOperator(ctx *runtime.Context, m messages.Headed) {
@@ -47,13 +47,13 @@ func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messa
 	now, budget := ctx.Now(), g.budget(m.GetHeader())
 	f := &forward{
 		from: ctx.Sender(), request: m.GetHeader().GetRequest(), msg: proto.Clone(m).(messages.Headed), kind: kind,
-		deadline: now.Add(budget), sendBy: now.Add(min(budget, orderPatience)),
+		deadline: now.Add(budget), sendBy: now.Add(min(budget, changeTimeout)),
 	}
 	switch kind.Patience {
 	case messages.RequestPatience_BRIEF:
-		f.sendBy = now.Add(min(budget, questionPatience))
+		f.sendBy = now.Add(min(budget, queryTimeout))
 	case messages.RequestPatience_BRIEF_IN_ALL:
-		f.deadline = now.Add(min(budget, questionPatience))
+		f.deadline = now.Add(min(budget, queryTimeout))
 	}
 	if len(g.forwards) >= maxForwards {
 		g.refuseForward(ctx, f, model.Errorf(model.CodeOverloaded, "ask the master",
@@ -115,7 +115,7 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 	}
 }
 
-// answerLost reports whether the master that received f was replaced at least askPatience ago.
+// answerLost reports whether the master that received f was replaced at least blockingStepTimeout ago.
 func (g *Gateway) answerLost(f *forward, now time.Time) bool {
 	if f.sent == nil || !g.master.GetReady() ||
 		g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration {
@@ -124,7 +124,7 @@ func (g *Gateway) answerLost(f *forward, now time.Time) bool {
 	if f.replaced.IsZero() {
 		f.replaced = now
 	}
-	return now.Sub(f.replaced) >= askPatience
+	return now.Sub(f.replaced) >= blockingStepTimeout
 }
 
 // noMaster returns the error for a request that found no master in time, with the reason if it is known.

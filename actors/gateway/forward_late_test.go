@@ -18,26 +18,26 @@ func TestForward_AReplacedMasterMayStillAnswer(t *testing.T) {
 	r.world.Run(100 * time.Millisecond)
 	second := master()
 	second.EpochTerm = 2
-	r.tell(second)
-	r.world.Run(askPatience / 2)
+	r.inject(second)
+	r.world.Run(blockingStepTimeout / 2)
 	first := r.held
 	require.Len(t, first, len(questions()))
 	r.held = nil
 	for _, m := range first {
 		m.(messages.Answer).GetError().Code = "no_master"
 	}
-	r.tell(first...)
-	r.world.Run(askPatience)
+	r.inject(first...)
+	r.world.Run(blockingStepTimeout)
 	require.Len(t, r.held, len(questions()), "the second master has them now")
 
 	third := master()
 	third.EpochTerm = 3
-	r.tell(third)
-	r.world.Run(askPatience / 2)
-	r.tell(r.held...)
+	r.inject(third)
+	r.world.Run(blockingStepTimeout / 2)
+	r.inject(r.held...)
 	r.world.Run(100 * time.Millisecond)
 	for i, q := range questions() {
-		if answer := r.heard[uint64(100+i)]; assert.NotNil(t, answer, name(q.msg)) {
+		if answer := r.received[uint64(100+i)]; assert.NotNil(t, answer, name(q.msg)) {
 			assert.Equal(t, "conflict", answer.GetError().GetCode(), name(q.msg))
 		}
 	}
@@ -53,15 +53,15 @@ func TestForward_AQuestionIsRefusedBeforeAnOrder(t *testing.T) {
 			q.msg.GetHeader().BudgetMs = budget.Milliseconds()
 		}
 		r.askThese(ready, all)
-		r.world.Run(questionPatience + time.Second)
+		r.world.Run(queryTimeout + time.Second)
 		for i, q := range all {
-			patience := messages.OperatorRequestOf(q.msg).Patience
-			refused := patience == messages.RequestPatience_BRIEF_IN_ALL ||
-				patience == messages.RequestPatience_BRIEF && ready == nil
-			assert.Equal(t, refused, r.heard[uint64(100+i)] != nil, "%s: %s", what, name(q.msg))
+			timeout := messages.OperatorRequestOf(q.msg).Patience
+			refused := timeout == messages.RequestPatience_BRIEF_IN_ALL ||
+				timeout == messages.RequestPatience_BRIEF && ready == nil
+			assert.Equal(t, refused, r.received[uint64(100+i)] != nil, "%s: %s", what, name(q.msg))
 		}
 		r.world.Run(budget)
-		assert.Len(t, r.heard, len(all), what)
+		assert.Len(t, r.received, len(all), what)
 	}
 }
 
@@ -73,10 +73,10 @@ func TestForward_OneTooManyIsRefusedOnceAndTakesNoPlace(t *testing.T) {
 	}
 	r.askThese(nil, crowd)
 	r.world.Run(time.Second)
-	require.Len(t, r.heard, 1)
-	assert.Equal(t, "overloaded", r.heard[100+maxForwards].GetError().GetCode())
+	require.Len(t, r.received, 1)
+	assert.Equal(t, "overloaded", r.received[100+maxForwards].GetError().GetCode())
 	r.world.Run(2 * time.Second)
-	assert.Len(t, r.heard, len(crowd))
+	assert.Len(t, r.received, len(crowd))
 	for number, times := range r.times {
 		assert.Equal(t, 1, times, "answers to question %d", number)
 	}

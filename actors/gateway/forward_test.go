@@ -57,20 +57,20 @@ type failing interface {
 
 // forwardRig is a gateway on one node and a master on another, in a simulated world.
 type forwardRig struct {
-	t     *testing.T
-	world *sim.World
-	asked map[string]string  // name of a question -> path of the actor that got it
-	heard map[uint64]failing // by the number of the question
-	times map[uint64]int     // how often each question was answered
-	mute  bool               // the master answers nothing
-	held  []proto.Message    // what it would have answered
-	told  int                // messages that the test has sent to the gateway
-	deny  int                // so many answers say that the log takes nothing
+	t        *testing.T
+	world    *sim.World
+	asked    map[string]string  // name of a question -> path of the actor that got it
+	received map[uint64]failing // by the number of the question
+	times    map[uint64]int     // how often each question was answered
+	mute     bool               // the master answers nothing
+	held     []proto.Message    // what it would have answered
+	reported int                // messages that the test has sent to the gateway
+	deny     int                // so many answers say that the log takes nothing
 }
 
 func newForwardRig(t *testing.T) *forwardRig {
 	r := &forwardRig{
-		t: t, world: sim.NewWorld(1, sim.Options{}), asked: make(map[string]string), heard: make(map[uint64]failing),
+		t: t, world: sim.NewWorld(1, sim.Options{}), asked: make(map[string]string), received: make(map[uint64]failing),
 		times: make(map[uint64]int),
 	}
 	r.world.Client("here")
@@ -117,10 +117,10 @@ func (r *forwardRig) spawn(node, path string, producer runtime.Producer) {
 	require.NoError(r.t, err)
 }
 
-// tell sends messages to the gateway.
-func (r *forwardRig) tell(messages ...proto.Message) {
-	r.told++
-	r.spawn("here", fmt.Sprint("teller-", r.told), func() runtime.Actor {
+// inject sends messages to the gateway.
+func (r *forwardRig) inject(messages ...proto.Message) {
+	r.reported++
+	r.spawn("here", fmt.Sprint("teller-", r.reported), func() runtime.Actor {
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			if _, ok := msg.(*actor.Started); ok {
 				for _, m := range messages {
@@ -148,7 +148,7 @@ func (r *forwardRig) askThese(master *messages.MasterReady, questions []question
 					ctx.Request(to, q.msg)
 				}
 			case failing:
-				r.heard[m.GetHeader().GetRequest()] = m
+				r.received[m.GetHeader().GetRequest()] = m
 				r.times[m.GetHeader().GetRequest()]++
 			}
 		})
@@ -165,7 +165,7 @@ func TestForward_EveryQuestionReachesTheActorThatAnswersItAndComesBack(t *testin
 	r.world.Run(time.Second)
 	for i, q := range questions() {
 		assert.Equal(t, q.answerer, r.asked[name(q.msg)], name(q.msg))
-		answer := r.heard[uint64(100+i)]
+		answer := r.received[uint64(100+i)]
 		if assert.NotNil(t, answer, name(q.msg)) {
 			assert.Equal(t, "from "+q.answerer, answer.GetError().GetMessage(), name(q.msg))
 			assert.Equal(t, name(messages.OperatorRequestOf(q.msg).Refusal(nil, nil)), name(answer),
@@ -180,14 +180,14 @@ func TestForward_WaitsForAMasterAndIsRefusedWhenNoneAnswers(t *testing.T) {
 		r.mute = true
 		r.ask(ready)
 		r.world.Run(time.Second)
-		assert.Empty(t, r.heard, "%s: its time is not over", what)
+		assert.Empty(t, r.received, "%s: its time is not over", what)
 		r.world.Run(2 * time.Second)
 		for i, q := range questions() {
 			want := "no_master"
 			if ready != nil && messages.OperatorRequestOf(q.msg).Effect != messages.RequestEffect_CHANGES_NOTHING {
 				want = "outcome_unknown"
 			}
-			if answer := r.heard[uint64(100+i)]; assert.NotNil(t, answer, "%s: %s", what, name(q.msg)) {
+			if answer := r.received[uint64(100+i)]; assert.NotNil(t, answer, "%s: %s", what, name(q.msg)) {
 				assert.Equal(t, want, answer.GetError().GetCode(), "%s: %s", what, name(q.msg))
 			}
 		}
@@ -200,7 +200,7 @@ func TestForward_WhatTheLogDidNotTakeIsSentAgainWithinItsTime(t *testing.T) {
 	r.ask(master())
 	r.world.Run(time.Second)
 	for i, q := range questions() {
-		if answer := r.heard[uint64(100+i)]; assert.NotNil(t, answer, name(q.msg)) {
+		if answer := r.received[uint64(100+i)]; assert.NotNil(t, answer, name(q.msg)) {
 			assert.Equal(t, "conflict", answer.GetError().GetCode(), name(q.msg))
 		}
 	}
@@ -209,7 +209,7 @@ func TestForward_WhatTheLogDidNotTakeIsSentAgainWithinItsTime(t *testing.T) {
 	r.ask(master())
 	r.world.Run(3 * time.Second)
 	for i, q := range questions() {
-		if answer := r.heard[uint64(100+i)]; assert.NotNil(t, answer, name(q.msg)) {
+		if answer := r.received[uint64(100+i)]; assert.NotNil(t, answer, name(q.msg)) {
 			assert.Equal(t, "no_master", answer.GetError().GetCode(), name(q.msg))
 		}
 	}
@@ -225,14 +225,14 @@ func TestForward_ANewMasterIsAskedWhatTheOldOneDidNotAnswer(t *testing.T) {
 		r.ask(master())
 		r.world.Run(100 * time.Millisecond)
 		r.mute = false
-		r.tell(next)
+		r.inject(next)
 		r.world.Run(time.Second)
 		for i, q := range questions() {
 			want := "conflict"
 			if messages.OperatorRequestOf(q.msg).Effect == messages.RequestEffect_ONCE_ONLY {
 				want = "outcome_unknown"
 			}
-			if answer := r.heard[uint64(100+i)]; assert.NotNil(t, answer, "%s: %s", what, name(q.msg)) {
+			if answer := r.received[uint64(100+i)]; assert.NotNil(t, answer, "%s: %s", what, name(q.msg)) {
 				assert.Equal(t, want, answer.GetError().GetCode(), "%s: %s", what, name(q.msg))
 			}
 		}

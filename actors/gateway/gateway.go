@@ -37,14 +37,14 @@ type Config struct {
 
 // Limits and timeouts.
 const (
-	maxOps       = 1 << 15
-	sweepEvery   = 100 * time.Millisecond
-	stepPatience = 3 * time.Second // timeout after which a step is retried; retries are safe
-	// askPatience is the timeout of the requests that block all writes of this gateway: OpenSession and Begin.
-	askPatience = 500 * time.Millisecond
-	// appendPatience is how long an append waits for the primary before it tries another volume. It is slightly longer
+	maxOps      = 1 << 15
+	sweepEvery  = 100 * time.Millisecond
+	stepTimeout = 3 * time.Second // timeout after which a step is retried; retries are safe
+	// blockingStepTimeout is the timeout of the requests that block all writes of this gateway: OpenSession and Begin.
+	blockingStepTimeout = 500 * time.Millisecond
+	// appendTimeout is how long an append waits for the primary before it tries another volume. It is slightly longer
 	// than the primary's timeout for its followers.
-	appendPatience = 2 * time.Second
+	appendTimeout = 2 * time.Second
 	// maxBulkBytes limits the body bytes in one message to a volume.
 	maxBulkBytes = 16 << 20
 	// maxCommitBytes limits the command bytes in one message to the master.
@@ -174,7 +174,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 			g.master = without(old, m.Reason)
 			g.announce(m.Reason)
 			if old.Ready {
-				g.recallReads()
+				g.requeueReads()
 			}
 		}
 		return
@@ -192,7 +192,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	}
 	if old == nil || !old.Ready || old.EpochTerm != m.EpochTerm {
 		g.opening = time.Time{}
-		g.recallReads()
+		g.requeueReads()
 		g.resendAll(ctx)
 	}
 	if g.session == 0 {
@@ -230,7 +230,7 @@ func (g *Gateway) announce(reason string) {
 
 // openSession proposes a new session. The catalog uses the session to recognize retried commands.
 func (g *Gateway) openSession(ctx *runtime.Context) {
-	if !g.opening.IsZero() && ctx.Now().Sub(g.opening) < askPatience {
+	if !g.opening.IsZero() && ctx.Now().Sub(g.opening) < blockingStepTimeout {
 		return
 	}
 	g.opening = ctx.Now()
@@ -253,7 +253,7 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 		if err != nil {
 			ctx.Log().Error("the session of this gateway was refused", "error", err)
 		}
-		g.opening = ctx.Now() // retried after askPatience
+		g.opening = ctx.Now() // retried after blockingStepTimeout
 		return
 	}
 	g.session = o.Result.Id

@@ -30,7 +30,7 @@ func TestPut_ManySmallWritersShareOneGroupAndDoNotWaitLongForOneThatHasGone(t *t
 				Proposal: c.Proposal, Result: &messages.CommandResult{},
 			})
 		}
-		r.tell(done)
+		r.inject(done)
 		r.world.Run(3 * time.Millisecond)
 		for _, g := range r.grants {
 			groups = append(groups, len(g.Grants))
@@ -50,14 +50,14 @@ func TestPut_ManySmallWritersShareOneGroupAndDoNotWaitLongForOneThatHasGone(t *t
 }
 
 func durableWrite(on ...string) *op {
-	return &op{file: file("/a", 0), volume: 1, extent: &messages.Extent{}, members: []string{"a", "b"}, durableOn: on}
+	return &op{file: file("/a", 0), volume: 1, extent: &messages.Extent{}, replicas: []string{"a", "b"}, durableOn: on}
 }
 
 func TestVolumeOf_OnlyEqualWritesShareARow(t *testing.T) {
 	for name, change := range map[string]func(*Gateway, *op){
 		"volume":     func(_ *Gateway, o *op) { o.volume++ },
 		"generation": func(_ *Gateway, o *op) { o.extent.Generation++ },
-		"members":    func(_ *Gateway, o *op) { o.members[1] = "c" },
+		"members":    func(_ *Gateway, o *op) { o.replicas[1] = "c" },
 		"copies":     func(_ *Gateway, o *op) { o.durableOn[0] = "b" },
 		"master":     func(g *Gateway, _ *op) { g.master = &messages.MasterReady{} },
 	} {

@@ -34,16 +34,17 @@ func TestPut_AVolumeThatAnswersAfterItWasGivenUpIsNotNamed(t *testing.T) {
 		}
 	}
 	require.Len(t, r.appends, 2, "another volume is asked")
-	r.tell(appended(r.appends[0]))
+	r.inject(appended(r.appends[0]))
 	r.world.Run(100 * time.Millisecond)
 	assert.Empty(t, r.commits, "the content is on its way to the second volume, which the receipt will name")
-	r.tell(appended(r.appends[1]))
+	r.inject(appended(r.appends[1]))
 	r.world.Run(100 * time.Millisecond)
 	require.Len(t, r.commits, 1)
 	assert.Equal(t, r.appends[1].Volume, r.commits[0].GetPutFile().Extents[0].Volume)
 	r.outcome(r.commits[0], &messages.CommandResult{Version: 9})
-	require.Len(t, r.heard, 1)
-	assert.True(t, r.heard[0].(*messages.PutReply).BodyHeld, "the first try may still be read from the caller's memory")
+	require.Len(t, r.received, 1)
+	assert.True(t, r.received[0].(*messages.PutReply).BodyHeld,
+		"the first try may still be read from the caller's memory")
 }
 
 func TestPut_WhoseTimeEndsWhileItsContentIsOnItsWaySaysThatItsBodyIsInUse(t *testing.T) {
@@ -54,9 +55,9 @@ func TestPut_WhoseTimeEndsWhileItsContentIsOnItsWaySaysThatItsBodyIsInUse(t *tes
 	})
 	r.world.Run(2 * time.Second)
 	require.Len(t, r.appends, 1)
-	require.Len(t, r.heard, 1)
-	assert.NotNil(t, r.heard[0].(*messages.PutReply).Error)
-	assert.True(t, r.heard[0].(*messages.PutReply).BodyHeld)
+	require.Len(t, r.received, 1)
+	assert.NotNil(t, r.received[0].(*messages.PutReply).Error)
+	assert.True(t, r.received[0].(*messages.PutReply).BodyHeld)
 }
 
 func TestPut_WhoseContentBecameDurableDuringAFailoverIsCommittedByTheNextMaster(t *testing.T) {
@@ -64,12 +65,12 @@ func TestPut_WhoseContentBecameDurableDuringAFailoverIsCommittedByTheNextMaster(
 	r.mute = true
 	r.put("/a")
 	require.Len(t, r.appends, 1)
-	r.tell(nobody(1))
+	r.inject(nobody(1))
 	r.world.Run(100 * time.Millisecond)
-	r.tell(appended(r.appends[0]))
+	r.inject(appended(r.appends[0]))
 	r.world.Run(100 * time.Millisecond)
 	require.Empty(t, r.commits)
-	r.tell(masterOf(2))
+	r.inject(masterOf(2))
 	r.world.Run(100 * time.Millisecond)
 	assert.Len(t, r.commits, 1)
 }
@@ -86,12 +87,12 @@ func TestPut_AsksAgainForAVolumeWhenTheAnswerWasLost(t *testing.T) {
 
 func TestGateway_TheLateWordOfAnEarlierTermChangesNothing(t *testing.T) {
 	r := newWriteRig(t)
-	r.tell(masterOf(2))
+	r.inject(masterOf(2))
 	r.world.Run(100 * time.Millisecond)
 	old := masterOf(1)
 	old.Node = "elsewhere"
-	r.tell(nobody(1))
-	r.tell(old)
+	r.inject(nobody(1))
+	r.inject(old)
 	r.put("/a")
 	assert.Len(t, r.commits, 1)
 }
@@ -144,7 +145,7 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 	}
 	require.Len(t, asked, 2, "the first answer is late, so it is asked again")
 	index := func(of int, at uint64) {
-		r.tell(&messages.ReadIndexReply{Header: messages.ReplyHeader(asked[of].Header), Index: at})
+		r.inject(&messages.ReadIndexReply{Header: messages.ReplyHeader(asked[of].Header), Index: at})
 		r.world.Run(100 * time.Millisecond)
 	}
 	index(0, 5)
@@ -153,7 +154,7 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 	require.Len(t, looked, 1)
 	assert.EqualValues(t, 9, looked[0].MinApplied)
 
-	r.tell(nobody(1))
+	r.inject(nobody(1))
 	r.world.Run(2 * time.Second)
 	stat()
 	r.world.Run(time.Second)
@@ -166,12 +167,12 @@ func TestPut_AGrantThatComesTwiceIsUsedOnce(t *testing.T) {
 	r.mute = true
 	r.put("/a")
 	require.Len(t, r.grants, 1)
-	r.tell(r.grants[0])
+	r.inject(r.grants[0])
 	r.world.Run(100 * time.Millisecond)
 	assert.Len(t, r.appends, 1)
-	r.tell(appended(r.appends[0]))
+	r.inject(appended(r.appends[0]))
 	r.world.Run(100 * time.Millisecond)
-	r.tell(r.grants[0])
+	r.inject(r.grants[0])
 	r.world.Run(100 * time.Millisecond)
 	assert.Len(t, r.appends, 1, "it is being committed")
 }
@@ -181,22 +182,22 @@ func TestPut_ACommitWithoutAnAnswerIsRepeatedUnderItsNumber(t *testing.T) {
 	r.send(&messages.Put{
 		Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc"),
 	})
-	r.world.Run(2 * stepPatience)
+	r.world.Run(2 * stepTimeout)
 	require.GreaterOrEqual(t, len(r.commits), 2, "the master lives, and the answer was lost")
 	assert.Equal(t, r.commits[0].Sequence, r.commits[1].Sequence, "the log answers it, and does not do it twice")
 	r.outcome(r.commits[1], &messages.CommandResult{Version: 9})
-	assert.Len(t, r.heard, 1)
+	assert.Len(t, r.received, 1)
 }
 
 func TestPut_ItsReceiptCallsOnlyThoseCopiesDurableThatAre(t *testing.T) {
 	r := newWriteRig(t)
-	r.members = []string{"there", "behind"}
+	r.replicas = []string{"there", "behind"}
 	r.put("/sessions/a")
 	require.Len(t, r.commits, 1)
 	r.outcome(r.commits[0], &messages.CommandResult{Version: 9})
-	require.Len(t, r.heard, 1)
+	require.Len(t, r.received, 1)
 	durable := make(map[string]bool)
-	for _, m := range r.heard[0].(*messages.PutReply).Volumes[0].Members {
+	for _, m := range r.received[0].(*messages.PutReply).Volumes[0].Members {
 		durable[m.Node] = m.Verified
 	}
 	assert.Equal(t, map[string]bool{"there": true, "behind": false}, durable)

@@ -23,11 +23,11 @@ func TestMeters_AFailoverCountsOneChangeOfMasterAndOneRetry(t *testing.T) {
 	retries, changes := value(m.Retries), value(m.MasterChanges) // all simulated nodes share their meters
 	r.world.Run(time.Second)
 	r.put("/a")
-	r.tell(nobody(1))
+	r.inject(nobody(1))
 	r.world.Run(2 * sweepEvery)
 	assert.Zero(t, value(m.HasMaster))
 	assert.Equal(t, 1.0, value(m.QueuedWrites))
-	r.tell(masterOf(2))
+	r.inject(masterOf(2))
 	r.world.Run(3 * sweepEvery)
 	assert.Equal(t, retries+1, value(m.Retries))
 	assert.Equal(t, changes+1, value(m.MasterChanges))

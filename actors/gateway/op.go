@@ -29,17 +29,17 @@ type op struct {
 	since    time.Time // when it entered the state
 	lanes    []string  // the paths (and upload) within which it is ordered
 
-	file    *messages.FileAttributes
-	body    []byte
-	content bool      // has a body to append, even an empty one
-	small   bool      // a small put that came alone: it may wait for others
-	began   time.Time // when it last asked for a volume
-	volume  uint64    // granted
-	avoid   []uint64
-	appends int // times the body was handed to a volume
-	extent  *messages.Extent
-	members []string
-	durable bool
+	file     *messages.FileAttributes
+	body     []byte
+	content  bool      // has a body to append, even an empty one
+	small    bool      // a small put that came alone: it may wait for others
+	began    time.Time // when it last asked for a volume
+	volume   uint64    // granted
+	avoid    []uint64
+	appends  int // times the body was handed to a volume
+	extent   *messages.Extent
+	replicas []string
+	durable  bool
 	// durableOn lists the members that have fsynced the content; inSync lists all members that hold it.
 	durableOn, inSync []string
 	refusal           error // why the master last refused a volume
@@ -204,7 +204,7 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 		switch {
 		case now.After(o.deadline):
 			g.fail(ctx, o, g.late(o))
-		case now.Sub(o.since) < patienceOf(o.state):
+		case now.Sub(o.since) < timeoutOf(o.state):
 		case o.state == committing:
 			again = append(again, o)
 		case o.state == beginning || o.state == appending:
@@ -215,17 +215,17 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 		}
 	}
 	g.commit(ctx, again)
-	if now.Sub(g.beginAt) >= 2*askPatience {
+	if now.Sub(g.beginAt) >= 2*blockingStepTimeout {
 		g.beginReq = 0
 	}
 	g.flushBegin(ctx)
 }
 
-func patienceOf(s state) time.Duration {
+func timeoutOf(s state) time.Duration {
 	if s == appending {
-		return appendPatience
+		return appendTimeout
 	}
-	return stepPatience
+	return stepTimeout
 }
 
 // late returns the error for a write whose deadline has passed: outcome_unknown if it may have been committed.
@@ -254,7 +254,7 @@ func (g *Gateway) resendAll(ctx *runtime.Context) {
 	var again []*op
 	for _, o := range g.inOrder() {
 		switch {
-		case o.state == beginning, o.state == appending && ctx.Now().Sub(o.since) >= appendPatience/2:
+		case o.state == beginning, o.state == appending && ctx.Now().Sub(o.since) >= appendTimeout/2:
 			g.queueBegin(ctx, o)
 		case o.state == committing, o.state == inLane && g.atHead(o):
 			again = append(again, o)

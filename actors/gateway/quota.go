@@ -37,9 +37,9 @@ func (g *Gateway) strayGrant(ctx *runtime.Context, grant *messages.BeginGrant, o
 	}
 }
 
-// settles returns the write whose quota reservation o's command ends, or 0. A put and the commit of an upload end their
-// reservation; a part does not.
-func (g *Gateway) settles(o *op) uint64 {
+// reservationEndedBy returns the write whose quota reservation o's command ends, or 0. A put and the commit of an
+// upload end their reservation; a part does not.
+func (g *Gateway) reservationEndedBy(o *op) uint64 {
 	switch {
 	case o.upload == nil && o.reserved, o.upload != nil && !o.content && o.upload.reserved:
 		return o.write

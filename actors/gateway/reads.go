@@ -69,9 +69,9 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		h, r.item.Kind = m.Header, &messages.LookupItem_FindAffected{FindAffected: m}
 	}
 	r.request = h.GetRequest()
-	patience := g.budget(h)
+	timeout := g.budget(h)
 	if r.item.GetStatus() != nil {
-		patience = min(patience, questionPatience)
+		timeout = min(timeout, queryTimeout)
 	}
 	if err == nil && g.reads.count >= maxReads {
 		err = model.Errorf(model.CodeOverloaded, "read", "%d reads are under way; try again", g.reads.count)
@@ -81,7 +81,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		g.answerRead(ctx, r, messages.RefusedAnswer(r.item, messages.FromError(err)))
 		return
 	}
-	r.checked, r.deadline = h.GetCheckedOnly(), g.now.Add(patience)
+	r.checked, r.deadline = h.GetCheckedOnly(), g.now.Add(timeout)
 	g.reads.waiting = append(g.reads.waiting, r)
 	g.flushReads(ctx)
 }
@@ -169,9 +169,9 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	g.lookup(ctx, b, ctx.Runtime().Local(g.cfg.CatalogPath), max(1, g.reads.shown))
 }
 
-// recallReads requeues the reads that were sent to a master that is gone. The next master answers them, or the local
+// requeueReads requeues the reads that were sent to a master that is gone. The next master answers them, or the local
 // catalog while there is none.
-func (g *Gateway) recallReads() {
+func (g *Gateway) requeueReads() {
 	if b := g.reads.batch; b != nil {
 		g.reads.waiting = append(b.items, g.reads.waiting...)
 		g.reads.batch = nil
@@ -186,16 +186,16 @@ func (g *Gateway) recallReads() {
 
 // lookup sends the batch to a catalog, which answers once it has applied the index at.
 func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID, at uint64) {
-	ask := &messages.Lookup{
+	req := &messages.Lookup{
 		Header: &messages.Header{Request: b.id}, MinApplied: at, Items: make([]*messages.LookupItem, len(b.items)),
 	}
 	for i, r := range b.items {
-		ask.Items[i] = r.item
+		req.Items[i] = r.item
 	}
 	b.since = ctx.Now()
 	g.reads.lookups[b.id] = b
 	b.trace(ctx)
-	ctx.Request(catalog, ask)
+	ctx.Request(catalog, req)
 }
 
 func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) {
@@ -281,12 +281,12 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 
 // sweepReads retries unanswered reads and fails the expired ones.
 func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
-	if b := g.reads.batch; b != nil && now.Sub(b.since) >= stepPatience {
+	if b := g.reads.batch; b != nil && now.Sub(b.since) >= stepTimeout {
 		g.reads.waiting = append(b.items, g.reads.waiting...)
 		g.reads.batch = nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.reads.lookups)) {
-		if b := g.reads.lookups[id]; now.Sub(b.since) >= stepPatience {
+		if b := g.reads.lookups[id]; now.Sub(b.since) >= stepTimeout {
 			delete(g.reads.lookups, id)
 			g.reads.waiting = append(b.items, g.reads.waiting...)
 		}

@@ -17,16 +17,16 @@ import (
 // upload is a large write in progress. Its parts are appended concurrently but staged in the log in order, so the
 // staged extents are always a prefix of the file.
 type upload struct {
-	id     uint64 // local id; logID is assigned with the first staged part
-	from   *actor.PID
-	file   *messages.FileAttributes
-	heard  time.Time
-	parts  uint64 // parts accepted
-	staged uint64 // extents in the log
-	bytes  uint64 // bytes accepted
-	logID  uint64
-	begun  uint64 // sequence of an unanswered part that may have created it in the log
-	failed bool
+	id         uint64 // local id; logID is assigned with the first staged part
+	from       *actor.PID
+	file       *messages.FileAttributes
+	lastActive time.Time
+	parts      uint64 // parts accepted
+	staged     uint64 // extents in the log
+	bytes      uint64 // bytes accepted
+	logID      uint64
+	begun      uint64 // sequence of an unanswered part that may have created it in the log
+	failed     bool
 
 	reserved bool // the master holds a quota reservation for it
 
@@ -85,13 +85,13 @@ type queuedOpen struct {
 // the body is read.
 func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header, file *messages.FileAttributes) {
 	g.nextID++
-	u := &upload{id: g.nextID, from: from, file: file, heard: ctx.Now()}
+	u := &upload{id: g.nextID, from: from, file: file, lastActive: ctx.Now()}
 	g.uploads[u.id] = u
 	o := &op{
 		upload: u, opening: true, lanes: []string{uploadLane(u)}, write: u.id, needs: file.SizeBytes,
 		file: &messages.FileAttributes{Tenant: file.Tenant, Path: file.Path, TierAsked: file.TierAsked},
 		reply: func(g *Gateway, ctx *runtime.Context, o *op, _ *messages.CommandResult, err error) {
-			if u.heard = ctx.Now(); err != nil {
+			if u.lastActive = ctx.Now(); err != nil {
 				u.failed = true // the sweep drops it and releases any reservation
 			}
 			ctx.Send(from, &messages.OpenUploadReply{
@@ -146,7 +146,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 		replyPart(g, ctx, o, nil, err)
 		return
 	}
-	u.heard = ctx.Now()
+	u.lastActive = ctx.Now()
 	o.upload, o.lanes = u, []string{uploadLane(u)}
 	o.write, o.needs = u.id, max(u.file.SizeBytes, u.bytes+uint64(len(m.Body)))
 	o.file = &messages.FileAttributes{Tenant: u.file.Tenant, Path: u.file.Path, TierAsked: u.file.TierAsked}
@@ -214,7 +214,7 @@ func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload)
 		replyPut(g, ctx, o, nil, err)
 		return
 	}
-	u.heard = ctx.Now()
+	u.lastActive = ctx.Now()
 	o.upload, o.lanes = u, []string{uploadLane(u), lane(o.file.Tenant, o.file.Path)}
 	o.write = u.id
 	key := m.IdempotencyKey
@@ -291,7 +291,7 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.uploads)) {
 		u := g.uploads[id]
-		if now.Sub(u.heard) >= g.cfg.UploadIdle {
+		if now.Sub(u.lastActive) >= g.cfg.UploadIdle {
 			u.failed = true
 		}
 		if !u.failed || len(g.lanes[uploadLane(u)]) > 0 || u.begun > g.window.low {

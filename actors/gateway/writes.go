@@ -131,28 +131,28 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	// The writes of one group commit share the row, so nobody may change it.
 	if last := &g.described; last.master == g.master && last.row.GetId() == o.volume &&
-		last.row.GetGeneration() == o.extent.Generation && slices.Equal(last.members, o.members) &&
+		last.row.GetGeneration() == o.extent.Generation && slices.Equal(last.replicas, o.replicas) &&
 		slices.Equal(last.durableOn, o.durableOn) {
 		return last.row
 	}
 	v := &messages.VolumeRow{
 		Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN,
 	}
-	if !license.Of(g.master.GetCluster().GetLicense()).Replicates(model.Tier(o.file.Tier)) && len(o.members) == 1 {
+	if !license.Of(g.master.GetCluster().GetLicense()).Replicates(model.Tier(o.file.Tier)) && len(o.replicas) == 1 {
 		v.LicensedCopies = 1 // as in the catalog's row
 	}
-	for _, node := range o.members {
+	for _, node := range o.replicas {
 		v.Members = append(v.Members, &messages.VolumeMember{Node: node, Verified: slices.Contains(o.durableOn, node)})
 	}
-	g.described = describedVolume{row: v, master: g.master, members: o.members, durableOn: o.durableOn}
+	g.described = describedVolume{row: v, master: g.master, replicas: o.replicas, durableOn: o.durableOn}
 	return v
 }
 
 // describedVolume caches the last result of volumeOf, with its inputs.
 type describedVolume struct {
-	row                *messages.VolumeRow
-	master             *messages.MasterReady
-	members, durableOn []string
+	row                 *messages.VolumeRow
+	master              *messages.MasterReady
+	replicas, durableOn []string
 }
 
 func (g *Gateway) onDelete(ctx *runtime.Context, m *messages.Delete) {

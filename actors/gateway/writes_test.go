@@ -18,24 +18,24 @@ import (
 // writeRig is a gateway between a client and a master whose answers a test gives by hand:
 // twice, late, or never.
 type writeRig struct {
-	t       *testing.T
-	world   *sim.World
-	session uint64              // of the newest OpenSession
-	commits []*messages.Command // asked of the coordinator, session openings left out
-	volume  uint64              // the last that was granted; each content gets another one
-	opened  uint64              // proposal of the newest OpenSession
-	lost    int                 // so many of the next grants get lost
-	mute    bool                // volumes answer nothing
-	appends []*messages.AppendRecords
-	grants  []*messages.BeginReply
-	members []string            // of each volume
-	heard   []proto.Message     // by the client
-	send    func(proto.Message) // from the client to the gateway
-	tell    func(proto.Message) // from the master to the gateway
+	t        *testing.T
+	world    *sim.World
+	session  uint64              // of the newest OpenSession
+	commits  []*messages.Command // asked of the coordinator, session openings left out
+	volume   uint64              // the last that was granted; each content gets another one
+	opened   uint64              // proposal of the newest OpenSession
+	lost     int                 // so many of the next grants get lost
+	mute     bool                // volumes answer nothing
+	appends  []*messages.AppendRecords
+	grants   []*messages.BeginReply
+	replicas []string            // of each volume
+	received []proto.Message     // by the client
+	send     func(proto.Message) // from the client to the gateway
+	inject   func(proto.Message) // from the master to the gateway
 }
 
 func newWriteRig(t *testing.T) *writeRig {
-	r := &writeRig{t: t, world: sim.NewWorld(1, sim.Options{}), members: []string{"there"}}
+	r := &writeRig{t: t, world: sim.NewWorld(1, sim.Options{}), replicas: []string{"there"}}
 	r.world.Client("here")
 	r.world.Client("there")
 	r.spawn("here", "gateway", func() runtime.Actor {
@@ -48,8 +48,8 @@ func newWriteRig(t *testing.T) *writeRig {
 	r.spawn("there", "coordinator", func() runtime.Actor { return actorFunc(r.coordinate) })
 	r.spawn("there", "volume", func() runtime.Actor { return actorFunc(r.append) })
 	r.send = r.mouth("here", "client")
-	r.tell = r.mouth("there", "teller")
-	r.tell(master())
+	r.inject = r.mouth("there", "teller")
+	r.inject(master())
 	r.world.Run(time.Second)
 	require.NotZero(t, r.session)
 	return r
@@ -71,7 +71,7 @@ func (r *writeRig) mouth(node, name string) func(proto.Message) {
 			case say:
 				ctx.Request(ctx.Runtime().Peer("here", "gateway"), m.msg)
 			case messages.Headed:
-				r.heard = append(r.heard, m)
+				r.received = append(r.received, m)
 			}
 		})
 	})
@@ -91,7 +91,7 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 		for _, it := range m.Items {
 			r.volume++
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{
-				Item: it.Item, Volume: r.volume, Generation: 1, Primary: "there", Members: r.members,
+				Item: it.Item, Volume: r.volume, Generation: 1, Primary: "there", Members: r.replicas,
 			})
 		}
 		r.grants = append(r.grants, reply)
@@ -138,7 +138,7 @@ func appended(m *messages.AppendRecords) *messages.AppendRecordsReply {
 
 // outcome answers a command, which may have been answered before.
 func (r *writeRig) outcome(c *messages.Command, result *messages.CommandResult) {
-	r.tell(&messages.CommitReply{
+	r.inject(&messages.CommitReply{
 		Header:   &messages.Header{},
 		Outcomes: []*messages.CommitOutcome{{Proposal: c.Proposal, Result: result, Index: result.Version}},
 	})
@@ -167,12 +167,12 @@ func TestPut_ALateCopyOfARefusalIsNotTheAnswerToTheNextTry(t *testing.T) {
 	require.Len(t, r.commits, 2, "the content went to another volume")
 	r.outcome(r.commits[0], sealed) // the command had been sent twice
 	assert.Len(t, r.commits, 2, "the second try is under way, and may take effect: a third would do it again")
-	assert.Empty(t, r.heard)
+	assert.Empty(t, r.received)
 	r.outcome(r.commits[1], &messages.CommandResult{Version: 9})
-	require.Len(t, r.heard, 1)
-	assert.EqualValues(t, 9, r.heard[0].(*messages.PutReply).Result.GetVersion())
+	require.Len(t, r.received, 1)
+	assert.EqualValues(t, 9, r.received[0].(*messages.PutReply).Result.GetVersion())
 	r.outcome(r.commits[1], refusedWith(model.CodeConflict, "key_reused"))
-	assert.Len(t, r.heard, 1, "one answer for each request")
+	assert.Len(t, r.received, 1, "one answer for each request")
 }
 
 func TestWrite_WhoseTimeEndsDuringAFailoverSaysWhetherItMayHaveHappened(t *testing.T) {
@@ -192,18 +192,18 @@ func TestWrite_WhoseTimeEndsDuringAFailoverSaysWhetherItMayHaveHappened(t *testi
 				r := newWriteRig(t)
 				silent := &messages.MasterReady{EpochGeneration: 1, EpochTerm: 1, Reason: "the master is silent"}
 				if !c.proposed {
-					r.tell(silent)
+					r.inject(silent)
 					r.world.Run(100 * time.Millisecond)
 				}
 				r.send(write)
 				r.world.Run(100 * time.Millisecond)
 				if c.proposed {
 					require.Len(t, r.commits, 1)
-					r.tell(silent)
+					r.inject(silent)
 				}
 				r.world.Run(5 * time.Second)
-				require.Len(t, r.heard, 1)
-				assert.Equal(t, string(c.code), r.heard[0].(failing).GetError().GetCode())
+				require.Len(t, r.received, 1)
+				assert.Equal(t, string(c.code), r.received[0].(failing).GetError().GetCode())
 			})
 		}
 	}
@@ -212,11 +212,11 @@ func TestWrite_WhoseTimeEndsDuringAFailoverSaysWhetherItMayHaveHappened(t *testi
 func TestUpload_OfASessionThatHasEndedDropsNoUploadOfTheNext(t *testing.T) {
 	r := newWriteRig(t)
 	open := func() (upload uint64) {
-		r.heard = nil
+		r.received = nil
 		r.send(&messages.OpenUpload{Header: &messages.Header{Request: 1}, File: file("/a", 0)})
 		r.world.Run(100 * time.Millisecond)
-		require.Len(t, r.heard, 1)
-		return r.heard[0].(*messages.OpenUploadReply).Upload
+		require.Len(t, r.received, 1)
+		return r.received[0].(*messages.OpenUploadReply).Upload
 	}
 	part := func(upload uint64) {
 		r.send(&messages.UploadPart{Header: &messages.Header{Request: 2}, Upload: upload, Body: []byte("abc")})
@@ -246,7 +246,7 @@ func TestUpload_ItsReceiptNamesWhereItsPartsAre(t *testing.T) {
 	r := newWriteRig(t)
 	r.send(&messages.OpenUpload{Header: &messages.Header{Request: 1}, File: file("/a", 0)})
 	r.world.Run(100 * time.Millisecond)
-	upload := r.heard[0].(*messages.OpenUploadReply).Upload
+	upload := r.received[0].(*messages.OpenUploadReply).Upload
 	for i := range uint64(2) {
 		r.send(&messages.UploadPart{
 			Header: &messages.Header{Request: 2 + i}, Upload: upload, Part: i, Body: []byte("abc"),
@@ -254,12 +254,12 @@ func TestUpload_ItsReceiptNamesWhereItsPartsAre(t *testing.T) {
 		r.world.Run(100 * time.Millisecond)
 		r.outcome(r.commits[i], &messages.CommandResult{Id: 50})
 	}
-	r.heard = nil
+	r.received = nil
 	r.send(&messages.FinishUpload{Header: &messages.Header{Request: 9}, Upload: upload, File: file("/a", 6)})
 	r.world.Run(100 * time.Millisecond)
 	r.outcome(r.commits[2], &messages.CommandResult{Version: 9})
-	require.Len(t, r.heard, 1)
-	reply := r.heard[0].(*messages.PutReply)
+	require.Len(t, r.received, 1)
+	reply := r.received[0].(*messages.PutReply)
 	require.Nil(t, reply.Error, "%v", reply.Error)
 	var held []string
 	for _, v := range reply.Volumes {

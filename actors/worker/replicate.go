@@ -94,7 +94,7 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 	if v.stopped != "" && !v.full {
 		return
 	}
-	if v.busy && ctx.Now().Sub(v.busySince) > v.diskPatience() {
+	if v.busy && ctx.Now().Sub(v.busySince) > v.diskTimeout() {
 		v.full = false
 		v.shared.diskHangs.Store(true)
 		v.stop(ctx, "the disk of "+v.self+" does not answer", v.self)
@@ -106,7 +106,7 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 			continue
 		}
 		waiting = true
-		if ctx.Now().Sub(f.window[0].at) > v.patience {
+		if ctx.Now().Sub(f.window[0].at) > v.ackTimeout {
 			v.full = false // makes stop fail the batches in flight too
 			v.stop(ctx, f.node+" did not acknowledge in time", f.node)
 			return
@@ -117,11 +117,11 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 	}
 }
 
-func (v *Volume) diskPatience() time.Duration {
+func (v *Volume) diskTimeout() time.Duration {
 	if v.lone {
-		return loneWaits * v.patience
+		return loneWaits * v.ackTimeout
 	}
-	return v.patience
+	return v.ackTimeout
 }
 
 // onAcknowledged records that a follower has fsynced up to its watermark, or stops the volume on its error.
@@ -145,7 +145,7 @@ func (v *Volume) onAcknowledged(ctx *runtime.Context, m *messages.ReplicateRecor
 		}
 	}
 	v.showLag()
-	v.settleBatches(ctx)
+	v.replyToFinished(ctx)
 	v.flush(ctx)
 }
 

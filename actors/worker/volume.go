@@ -34,7 +34,7 @@ type Volume struct {
 	primary    string
 	lone       bool          // the only member
 	followers  []*follower   // set on the primary only
-	patience   time.Duration // timeout for a follower's acknowledgement
+	ackTimeout time.Duration // timeout for a follower's acknowledgement
 
 	pending      []pendingAppend
 	pendingBytes int
@@ -216,7 +216,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 		v.stopForDisk(ctx, m.err)
 		return
 	}
-	v.settleBatches(ctx)
+	v.replyToFinished(ctx)
 	if m.err == nil && !v.tier.Synced() {
 		v.scheduleLazySync(ctx)
 	}
@@ -228,8 +228,8 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.flush(ctx)
 }
 
-// settleBatches replies, in order, for the batches that failed or are as durable as their tier requires.
-func (v *Volume) settleBatches(ctx *runtime.Context) {
+// replyToFinished replies, in order, for the batches that failed or are as durable as their tier requires.
+func (v *Volume) replyToFinished(ctx *runtime.Context) {
 	for len(v.flight) > 0 {
 		b := v.flight[0]
 		if !b.done || b.err == nil && v.tier == model.TierCritical && !v.allHave(b.end) {

@@ -311,7 +311,7 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 		vol := &Volume{
 			worker: self, writer: writer, id: req.Volume, generation: req.Generation, tier: model.Tier(req.Tier),
 			maxBytes: maxBytes,
-			self:     node, primary: members[0], lone: len(members) == 1, patience: timeout, next: writer.End(),
+			self:     node, primary: members[0], lone: len(members) == 1, ackTimeout: timeout, next: writer.End(),
 			shared: v.shared,
 		}
 		if members[0] == node {

@@ -6,5 +6,5 @@
 // everything else to standard error, a failure in the form of --output (failure.go).
 //
 // Read first: main.go, root.go, then the file with the name of a verb; server.go starts a node. The verbs that start a
-// job (rebalance, drain, scrub) share jobs_start.go.
+// job (rebalance, drain, scrub) share rebalance_scrub_drain.go.
 package main

@@ -34,12 +34,12 @@ func (p *pair) Halted() error {
 	return nil
 }
 
-// patience is for a machine that stands still for seconds now and then.
-const patience = time.Minute
+// waitTimeout is for a machine that stands still for seconds now and then.
+const waitTimeout = time.Minute
 
 func (p *pair) Until(cond func() bool) {
 	p.t.Helper()
-	require.Eventually(p.t, cond, patience, time.Millisecond)
+	require.Eventually(p.t, cond, waitTimeout, time.Millisecond)
 }
 
 // start starts a node on a free loopback port that is stopped with the test.

@@ -39,12 +39,12 @@ const (
 
 type edgeShard struct {
 	mu      sync.Mutex
-	pending map[uint64]*question
+	pending map[uint64]*pendingAsk
 	_       [40]byte // a cache line each
 }
 
-// question is one pending Ask. Only the goroutine that removes it from its shard may send on answer.
-type question struct {
+// pendingAsk is one pending Ask. Only the goroutine that removes it from its shard may send on answer.
+type pendingAsk struct {
 	answer chan answer
 	timer  *time.Timer
 }
@@ -55,9 +55,9 @@ type answer struct {
 }
 
 func newEdge(n *Node) *Edge {
-	e := &Edge{node: n, idle: sync.Pool{New: newQuestion}}
+	e := &Edge{node: n, idle: sync.Pool{New: newPendingAsk}}
 	for i := range e.shards {
-		e.shards[i].pending = make(map[uint64]*question)
+		e.shards[i].pending = make(map[uint64]*pendingAsk)
 	}
 	// A late reply to an earlier incarnation must not answer a question of this one.
 	e.last.Store(n.config.Incarnation << 40)
@@ -96,7 +96,7 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 	if e.node.tracer != nil {
 		spans.Mark(ctx, header)
 	}
-	q := e.idle.Get().(*question)
+	q := e.idle.Get().(*pendingAsk)
 	shard := &e.shards[id%edgeShards]
 	shard.mu.Lock()
 	shard.pending[id] = q
@@ -122,11 +122,11 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 		cmp.Or(ctx.Err(), context.DeadlineExceeded))
 }
 
-func newQuestion() any {
-	return &question{answer: make(chan answer, 1), timer: time.NewTimer(time.Hour)}
+func newPendingAsk() any {
+	return &pendingAsk{answer: make(chan answer, 1), timer: time.NewTimer(time.Hour)}
 }
 
-func (e *Edge) recycle(q *question) {
+func (e *Edge) recycle(q *pendingAsk) {
 	q.timer.Stop()
 	e.idle.Put(q)
 }
@@ -164,7 +164,7 @@ func (e *Edge) post(to *actor.PID, envelope *actor.MessageEnvelope) {
 }
 
 // take removes and returns a pending question. It returns nil if the question was answered or abandoned.
-func (e *Edge) take(id uint64) *question {
+func (e *Edge) take(id uint64) *pendingAsk {
 	shard := &e.shards[id%edgeShards]
 	shard.mu.Lock()
 	defer shard.mu.Unlock()

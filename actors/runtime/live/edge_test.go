@@ -49,7 +49,7 @@ func TestEdge_EveryoneGetsTheirOwnAnswer(t *testing.T) {
 	spawn(t, p.b, "stat", answering)
 	connected(t, p.a, p.b)
 	connected(t, p.b, p.a)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
 	for asker := range 8 {
@@ -98,7 +98,7 @@ func TestEdge_ADeadlineEndsTheQuestionAndItsLateAnswerIsDropped(t *testing.T) {
 	assert.ErrorIs(t, err, context.DeadlineExceeded)
 	assert.Zero(t, n.Stats().PendingAsks)
 	close(release)
-	require.Eventually(t, func() bool { return n.Stats().LateReplies == 1 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return n.Stats().LateReplies == 1 }, waitTimeout, time.Millisecond)
 }
 
 func TestEdge_RefusesWhatCannotBeAnswered(t *testing.T) {
@@ -165,7 +165,7 @@ func BenchmarkEdge_Ask(b *testing.B) {
 func TestEdge_ABudgetEndsOnlyItsOwnQuestion(t *testing.T) {
 	n := start(t, live.Config{Node: "n-a"})
 	silent := spawn(t, n, "silent", always(func(*runtime.Context, any) {}))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	unlimited := make(chan error, 1)
 	go func() {

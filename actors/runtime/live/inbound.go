@@ -123,7 +123,7 @@ func (n *Node) screen(b *remote.MessageBatch) {
 		target.Address = n.system.Address()
 	}
 	for _, sender := range b.Senders {
-		n.spoke(sender.GetAddress())
+		n.noteInbound(sender.GetAddress())
 	}
 	kept := b.Envelopes[:0]
 	for _, e := range b.Envelopes {

@@ -49,13 +49,13 @@ func encode(t *testing.T, m proto.Message) []byte {
 
 func TestInbound_HostileFramesAreRefusedAndTheNodeLives(t *testing.T) {
 	n := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0"})
-	var heard counting
+	var received counting
 	var ended atomic.Bool
 	spawn(t, n, "sink", always(func(ctx *runtime.Context, msg any) {
 		if _, ok := msg.(*actor.Stopping); ok {
 			ended.Store(true)
 		}
-		heard.producer()().Receive(ctx, msg)
+		received.producer()().Receive(ctx, msg)
 	}))
 	stream, conn := hostile(t, n)
 	good := encode(t, &messages.Envelope{
@@ -103,12 +103,12 @@ func TestInbound_HostileFramesAreRefusedAndTheNodeLives(t *testing.T) {
 	}
 	for i, f := range frames {
 		deliver(f.types, f.to, f.e)
-		eventually(t, func() bool { return n.Stats().RefusedFrames == uint64(i+1) || heard.words.Load() > 0 })
-		require.Zero(t, heard.words.Load(), "%s: it was let in", f.name)
+		eventually(t, func() bool { return n.Stats().RefusedFrames == uint64(i+1) || received.words.Load() > 0 })
+		require.Zero(t, received.words.Load(), "%s: it was let in", f.name)
 	}
 	deliver([]string{"tiercel.v1.Envelope"}, actor.NewPID("10.0.0.1:1", "sink"),
 		&remote.MessageEnvelope{MessageData: good})
-	eventually(t, func() bool { return heard.words.Load() == 1 }) // not relayed elsewhere
+	eventually(t, func() bool { return received.words.Load() == 1 }) // not relayed elsewhere
 	assert.False(t, ended.Load())
 	assert.Zero(t, n.Stats().Panics)
 	_, err := remote.NewRemotingClient(conn).ListProcesses(context.Background(), &remote.ListProcessesRequest{})
@@ -164,13 +164,13 @@ func TestNetwork_TLSLetsOnlyPeersOfTheSameAuthorityIn(t *testing.T) {
 			a := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0", TLS: fixed(c.tls)})
 			b := start(t, live.Config{Node: "n-b", RPC: "127.0.0.1:0", TLS: fixed(ours)})
 			introduce(a, b)
-			var heard counting
-			spawn(t, b, "sink", heard.producer())
+			var received counting
+			spawn(t, b, "sink", received.producer())
 			eventually(t, func() bool {
 				send(a, a.Peer("n-b", "sink"), "hello")
-				return heard.words.Load() > 0 || !c.listen && a.Stats().LinksLost > 1
+				return received.words.Load() > 0 || !c.listen && a.Stats().LinksLost > 1
 			})
-			assert.Equal(t, c.listen, heard.words.Load() > 0)
+			assert.Equal(t, c.listen, received.words.Load() > 0)
 		})
 	}
 }

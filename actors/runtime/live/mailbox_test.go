@@ -51,7 +51,7 @@ func TestMailbox_KeepsWhatComesBeforeItsActorHasStarted(t *testing.T) {
 func TestSpawn_WhoIsSpokenToWhileItIsMadeHears(t *testing.T) {
 	n := start(t, live.Config{Node: "n-a"})
 	for i := range 300 {
-		name, heard, end := fmt.Sprintf("a%d", i), make(chan struct{}, 1), make(chan struct{})
+		name, received, end := fmt.Sprintf("a%d", i), make(chan struct{}, 1), make(chan struct{})
 		ended := make(chan struct{})
 		spawn(t, n, "caller-"+name, always(func(ctx *runtime.Context, msg any) {
 			if _, ok := msg.(*actor.Started); !ok {
@@ -72,14 +72,14 @@ func TestSpawn_WhoIsSpokenToWhileItIsMadeHears(t *testing.T) {
 		spawn(t, n, name, always(func(_ *runtime.Context, msg any) {
 			if _, ok := msg.(*messages.MasterReady); ok {
 				select {
-				case heard <- struct{}{}:
+				case received <- struct{}{}:
 				default:
 				}
 			}
 		}))
 		select {
-		case <-heard:
-		case <-time.After(patience):
+		case <-received:
+		case <-time.After(waitTimeout):
 			require.Fail(t, "the actor is deaf")
 		}
 		close(end)

@@ -7,12 +7,12 @@ import (
 	"tiercel/cluster/model"
 )
 
-// misfit returns advice for the operator if a connection failed because of mismatched TLS settings, and nil otherwise.
-// It matches on the error's text, which is all that gRPC passes on.
+// tlsMismatch returns advice for the operator if a connection failed because of mismatched TLS settings, and nil
+// otherwise. It matches on the error's text, which is all that gRPC passes on.
 //
 // A node without TLS only sees a TLS peer close the connection at once. An exiting process may do the same, so that
 // advice is worded as a guess.
-func (n *Node) misfit(address string, cause error) error {
+func (n *Node) tlsMismatch(address string, cause error) error {
 	const op = "connect to a peer"
 	text := cause.Error()
 	has := func(parts ...string) bool {
@@ -44,17 +44,17 @@ func (n *Node) misfit(address string, cause error) error {
 	return nil
 }
 
-// tellMisfit logs a TLS mismatch, once until the link is up again.
-func (n *Node) tellMisfit(l *link, cause error) {
-	why := n.misfit(l.address, cause)
+// logTLSMismatch logs a TLS mismatch, once until the link is up again.
+func (n *Node) logTLSMismatch(l *link, cause error) {
+	why := n.tlsMismatch(l.address, cause)
 	if why == nil || n.silent.Load() {
 		return
 	}
 	l.mu.Lock()
-	told := l.misfit
-	l.misfit = why.Error()
+	reported := l.tlsMismatch
+	l.tlsMismatch = why.Error()
 	l.mu.Unlock()
-	if told != why.Error() {
+	if reported != why.Error() {
 		n.log.Error("cannot communicate with a peer",
 			slog.String("address", l.address), slog.String("code", string(model.CodeOf(why))), slog.Any("error", why))
 	}

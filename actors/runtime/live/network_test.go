@@ -37,7 +37,7 @@ func send(from *live.Node, to *actor.PID, word string) {
 
 func eventually(t *testing.T, cond func() bool) {
 	t.Helper()
-	require.Eventually(t, cond, patience, time.Millisecond)
+	require.Eventually(t, cond, waitTimeout, time.Millisecond)
 }
 
 // doors numbers what connected knocks at.
@@ -47,12 +47,12 @@ var doors atomic.Int64
 // one is lost where making it takes long.
 func connected(t *testing.T, from, to *live.Node) {
 	t.Helper()
-	var heard counting
+	var received counting
 	name := fmt.Sprintf("door-%d", doors.Add(1))
-	spawn(t, to, name, heard.producer())
+	spawn(t, to, name, received.producer())
 	eventually(t, func() bool {
 		send(from, from.Peer(to.Node(), name), "knock")
-		return heard.words.Load() > 0
+		return received.words.Load() > 0
 	})
 }
 
@@ -62,14 +62,14 @@ func TestNetwork_ABatchOfTheLargestMessagesArrives(t *testing.T) {
 	connected(t, p.a, p.b)
 	word := strings.Repeat("x", runtime.MaxMessageBytes-16)
 	for try := range 5 { // a pause of the machine may end the connection; a batch that is too large always does
-		var heard counting
+		var received counting
 		name := fmt.Sprintf("sink-%d", try)
-		spawn(t, p.b, name, heard.producer())
+		spawn(t, p.b, name, received.producer())
 		lost, to := p.a.Stats().LinksLost, p.a.Peer("n-b", name)
 		for range live.BatchMessages + 8 {
 			send(p.a, to, word)
 		}
-		all := func() bool { return heard.bytes.Load() == int64((live.BatchMessages+8)*len(word)) }
+		all := func() bool { return received.bytes.Load() == int64((live.BatchMessages+8)*len(word)) }
 		eventually(t, func() bool { return all() || p.a.Stats().LinksLost > lost })
 		if all() {
 			eventually(t, func() bool { return p.a.Stats().QueuedBytes == 0 })
@@ -181,7 +181,7 @@ func TestNetwork_TheFirstBulkMessageAfterARestartArrives(t *testing.T) {
 		b = start(t, live.Config{Node: "n-b", Incarnation: 2 + try, RPC: p.b.Address()})
 		spawn(t, b, "sink", again.producer())
 		p.a.SendBulk(to, nil, &messages.Stat{Path: "hello again"})
-		for began := time.Now(); time.Since(began) < patience/4; {
+		for began := time.Now(); time.Since(began) < waitTimeout/4; {
 			if again.words.Load() == 1 {
 				return
 			}

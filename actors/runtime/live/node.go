@@ -21,18 +21,18 @@ import (
 
 // Node is a running node. It implements runtime.Runtime.
 type Node struct {
-	config   Config
-	log      *slog.Logger
-	system   *actor.ActorSystem
-	root     *runtime.Root
-	counters runtime.Counters
-	meters   *runtime.Meters
-	tracer   runtime.Tracer // nil: off
-	term     atomic.Uint64  // in which this node is the master
-	edge     *Edge
-	offloads *offloads
-	dispatch dispatcher
-	heard    sync.Map // model.NodeID to *atomic.Uint64: the highest incarnation
+	config       Config
+	log          *slog.Logger
+	system       *actor.ActorSystem
+	root         *runtime.Root
+	counters     runtime.Counters
+	meters       *runtime.Meters
+	tracer       runtime.Tracer // nil: off
+	term         atomic.Uint64  // in which this node is the master
+	edge         *Edge
+	offloads     *offloads
+	dispatch     dispatcher
+	incarnations sync.Map // model.NodeID to *atomic.Uint64: the highest incarnation
 
 	remote     *remote.Remote // nil: no network
 	peers      atomic.Pointer[map[model.NodeID]runtime.Place]
@@ -207,9 +207,9 @@ func (n *Node) Admit(origin model.NodeID, incarnation uint64) bool {
 	if address := (*n.peers.Load())[origin].Address; address != "" {
 		n.isBack(address)
 	}
-	v, ok := n.heard.Load(origin)
+	v, ok := n.incarnations.Load(origin)
 	if !ok {
-		v, _ = n.heard.LoadOrStore(origin, new(atomic.Uint64))
+		v, _ = n.incarnations.LoadOrStore(origin, new(atomic.Uint64))
 	}
 	highest := v.(*atomic.Uint64)
 	for {

@@ -16,11 +16,11 @@ const (
 	oneWayFor = 5 * time.Minute
 )
 
-// spoke notes that a message came from a node at an address to which there is no connection.
-func (n *Node) spoke(address string) {
+// noteInbound notes that a message came from a node at an address to which there is no connection.
+func (n *Node) noteInbound(address string) {
 	if v, ok := n.links.Load(address); ok {
 		if l := v.(*link); !l.up.Load() {
-			l.spoke.Store(time.Now().UnixNano())
+			l.lastInbound.Store(time.Now().UnixNano())
 		}
 	}
 }
@@ -28,7 +28,7 @@ func (n *Node) spoke(address string) {
 // countOneWay counts a failed attempt to connect if the peer has sent a message since the previous attempt, and logs
 // some of them. l.mu is held.
 func (n *Node) countOneWay(l *link, now time.Time) {
-	spoke := l.spoke.Load()
+	spoke := l.lastInbound.Load()
 	if spoke <= l.lostAt.Load() {
 		if now.UnixNano()-spoke >= int64(oneWayFor) {
 			l.unreached = 0

@@ -28,8 +28,8 @@ import (
 func TestTLS_ACallWithoutACertificateIsRefusedOnEveryMethod(t *testing.T) {
 	ours := authority(t)
 	n := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0", TLS: fixed(ours)})
-	var heard counting
-	spawn(t, n, "sink", heard.producer())
+	var received counting
+	spawn(t, n, "sink", received.producer())
 	envelope := &messages.Envelope{
 		Type: "tiercel.v1.Stat", Payload: encode(t, &messages.Stat{Path: "in"}), Origin: "n-evil", Incarnation: 1,
 	}
@@ -68,7 +68,7 @@ func TestTLS_ACallWithoutACertificateIsRefusedOnEveryMethod(t *testing.T) {
 				err = bulk.RecvMsg(&messages.BulkFrame{})
 			}
 			assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
-			assert.Zero(t, heard.words.Load())
+			assert.Zero(t, received.words.Load())
 		})
 	}
 }
@@ -80,20 +80,20 @@ func TestTLS_SettingsThatAreReplacedCountForTheNextConnection(t *testing.T) {
 	a := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0", TLS: now.Load})
 	b := start(t, live.Config{Node: "n-b", RPC: "127.0.0.1:0", TLS: fixed(ours)})
 	introduce(a, b)
-	var heardA, heardB counting
-	spawn(t, a, "sink", heardA.producer())
-	spawn(t, b, "sink", heardB.producer())
+	var receivedA, receivedB counting
+	spawn(t, a, "sink", receivedA.producer())
+	spawn(t, b, "sink", receivedB.producer())
 	eventually(t, func() bool {
 		send(a, a.Peer("n-b", "sink"), "hello")
 		send(b, b.Peer("n-a", "sink"), "hello")
 		return a.Stats().LinksLost > 1 && b.Stats().LinksLost > 1
 	})
-	require.Zero(t, heardA.words.Load()+heardB.words.Load())
+	require.Zero(t, receivedA.words.Load()+receivedB.words.Load())
 	now.Store(ours)
 	eventually(t, func() bool {
 		send(a, a.Peer("n-b", "sink"), "hello")
 		send(b, b.Peer("n-a", "sink"), "hello")
-		return heardA.words.Load() > 0 && heardB.words.Load() > 0
+		return receivedA.words.Load() > 0 && receivedB.words.Load() > 0
 	})
 }
 
@@ -105,10 +105,10 @@ func TestTLS_APeerThatTheSettingsRefuseIsRefusedEitherWay(t *testing.T) {
 	a := start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0", TLS: fixed(shared)})
 	b := start(t, live.Config{Node: "n-b", RPC: "127.0.0.1:0", TLS: fixed(picky)})
 	introduce(a, b)
-	var heard counting
-	spawn(t, a, "sink", heard.producer())
-	spawn(t, b, "sink", heard.producer())
-	deadline := time.Now().Add(patience)
+	var received counting
+	spawn(t, a, "sink", received.producer())
+	spawn(t, b, "sink", received.producer())
+	deadline := time.Now().Add(waitTimeout)
 	for (a.Stats().LinksLost < 2 || b.Stats().LinksLost < 2) && time.Now().Before(deadline) {
 		send(a, a.Peer("n-b", "sink"), "hello")
 		send(b, b.Peer("n-a", "sink"), "hello")
@@ -119,7 +119,7 @@ func TestTLS_APeerThatTheSettingsRefuseIsRefusedEitherWay(t *testing.T) {
 	assert.Greater(t, a.Stats().LinksLost, uint64(1))
 	assert.Greater(t, b.Stats().LinksLost, uint64(1))
 	assert.False(t, a.BulkUp(b.Address()))
-	assert.Zero(t, heard.words.Load())
+	assert.Zero(t, received.words.Load())
 }
 
 // Whoever starts a node with other settings than the cluster's learns it from its log.

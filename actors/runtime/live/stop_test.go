@@ -26,7 +26,7 @@ var (
 )
 
 func TestStop_EndsTheNewestActorFirstAndWaitsForWhatWasOffloaded(t *testing.T) {
-	n := start(t, live.Config{Node: "n-a", StopTimeout: patience})
+	n := start(t, live.Config{Node: "n-a", StopTimeout: waitTimeout})
 	var mu sync.Mutex
 	var ended []string
 	begun, written := make(chan struct{}), atomic.Bool{}
@@ -88,11 +88,11 @@ func TestStop_LeavesNoGoroutines(t *testing.T) {
 	before := goruntime.NumGoroutine()
 	for range 3 {
 		p := startPair(t)
-		var heard counting
-		spawn(t, p.b, "sink", heard.producer())
+		var received counting
+		spawn(t, p.b, "sink", received.producer())
 		connected(t, p.a, p.b)
 		send(p.a, p.a.Peer("n-b", "sink"), "hello")
-		eventually(t, func() bool { return heard.words.Load() == 1 })
+		eventually(t, func() bool { return received.words.Load() == 1 })
 		require.NoError(t, p.a.Stop())
 		require.NoError(t, p.b.Stop())
 	}
@@ -110,8 +110,8 @@ func TestHalt_TellsOnceAndTheNodeFallsSilent(t *testing.T) {
 	b := start(t, live.Config{Node: "n-b", RPC: "127.0.0.1:0"})
 	introduce(a, b)
 	connected(t, a, b)
-	var heard counting
-	spawn(t, b, "sink", heard.producer())
+	var received counting
+	spawn(t, b, "sink", received.producer())
 	var returned atomic.Bool
 	for _, name := range []string{"one", "two"} {
 		spawn(t, a, name, always(func(ctx *runtime.Context, msg any) {
@@ -124,7 +124,7 @@ func TestHalt_TellsOnceAndTheNodeFallsSilent(t *testing.T) {
 			}
 		}))
 	}
-	eventually(t, func() bool { return heard.words.Load() == 2 })
+	eventually(t, func() bool { return received.words.Load() == 2 })
 	send(a, a.Local("one"), "halt")
 	send(a, a.Local("two"), "halt")
 	eventually(t, func() bool { return reasons.Load() == 1 })
@@ -133,6 +133,6 @@ func TestHalt_TellsOnceAndTheNodeFallsSilent(t *testing.T) {
 	assert.Equal(t, model.CodeUnavailable, model.CodeOf(err))
 	require.NoError(t, a.Stop(), "does not wait for the actors that halted")
 	assert.False(t, returned.Load())
-	assert.EqualValues(t, 2, heard.words.Load())
+	assert.EqualValues(t, 2, received.words.Load())
 	assert.EqualValues(t, 1, reasons.Load())
 }

@@ -48,7 +48,7 @@ func (n *Node) endWatches(address string) {
 	delete(n.watches.byAddress, address)
 	n.watches.mu.Unlock()
 	for key := range ended {
-		n.tell(key, &actor.Terminated{
+		n.notifyWatcher(key, &actor.Terminated{
 			Who: actor.NewPID(address, key.watchee), Why: actor.TerminatedReason_AddressTerminated,
 		})
 	}
@@ -57,7 +57,7 @@ func (n *Node) endWatches(address string) {
 // endWatch sends Terminated for one watch, unless it has already ended.
 func (n *Node) endWatch(address string, key watchKey) {
 	if n.removeWatch(address, key) {
-		n.tell(key, &actor.Terminated{
+		n.notifyWatcher(key, &actor.Terminated{
 			Who: actor.NewPID(address, key.watchee), Why: actor.TerminatedReason_AddressTerminated,
 		})
 	}
@@ -67,7 +67,7 @@ func (n *Node) endWatch(address string, key watchKey) {
 func (n *Node) watchAnswered(watcher string, m *actor.Terminated) {
 	key := watchKey{watcher, m.Who.Id}
 	if n.removeWatch(m.Who.Address, key) {
-		n.tell(key, m)
+		n.notifyWatcher(key, m)
 	}
 }
 
@@ -83,7 +83,7 @@ func (n *Node) removeWatch(address string, key watchKey) bool {
 	return found
 }
 
-func (n *Node) tell(key watchKey, m *actor.Terminated) {
+func (n *Node) notifyWatcher(key watchKey, m *actor.Terminated) {
 	if process, ok := n.system.ProcessRegistry.GetLocal(key.watcher); ok {
 		process.SendSystemMessage(n.system.NewLocalPID(key.watcher), m)
 	}
