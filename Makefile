@@ -17,7 +17,8 @@ SPECTRAL := 6.16.3
 # Simulation: SEEDS worlds, the first from SEED.
 SEEDS    ?= 1000
 SEED     ?= 1
-# make ci adds this many worlds. Their seed comes from the commit: each commit meets new worlds, and a run can be repeated.
+# make ci adds this many worlds. Their seed comes from the commit: each commit meets new worlds,
+# and a run can be repeated.
 FRESH_SEEDS ?= 400
 CLUSTER_SEEDS ?= 80
 LINK_SEEDS ?= 100
@@ -35,7 +36,9 @@ RELEASED    ?= dd358bd9dcb93c55f08e33ec6199647fdb727373
 RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... ./httpapi ./clients/go
 
 .DEFAULT_GOAL := build
-.PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim sim-cluster sim-links sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance bench proto lint fuzz clean
+.PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim \
+	sim-cluster sim-links sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance \
+	bench proto lint fuzz clean
 
 run: build
 	./bin/tiercel server --data-dir $(DATA)
@@ -49,7 +52,8 @@ DRILLS := ./cmd/tiercel/internal/drill
 # planted bugs depend on all of the source.
 test: lint
 	@echo "planted bugs: share $(SOME_PLANTED)"
-	TIERCEL_SEEDS=20 PLANTED_SHARE=$(SOME_PLANTED) go test -count=1 -timeout 20m $$(go list ./... | grep -v /internal/drill)
+	TIERCEL_SEEDS=20 PLANTED_SHARE=$(SOME_PLANTED) \
+		go test -count=1 -timeout 20m $$(go list ./... | grep -v /internal/drill)
 
 planted:
 	go test -count=1 -timeout 60m ./internal/planted
@@ -73,10 +77,12 @@ openapi:
 	@if ! command -v npm >/dev/null 2>&1; then \
 		echo "OpenAPI rules: NOT RUN, they need npm (Node.js)"; \
 	elif [ ! -x bin/spectral-$(SPECTRAL)/node_modules/.bin/spectral ] && \
-		! npm install --silent --no-save --no-audit --no-fund --ignore-scripts --prefix bin/spectral-$(SPECTRAL) @stoplight/spectral-cli@$(SPECTRAL); then \
+		! npm install --silent --no-save --no-audit --no-fund --ignore-scripts \
+			--prefix bin/spectral-$(SPECTRAL) @stoplight/spectral-cli@$(SPECTRAL); then \
 		echo "OpenAPI rules: NOT RUN, spectral $(SPECTRAL) could not be installed"; \
 	else \
-		bin/spectral-$(SPECTRAL)/node_modules/.bin/spectral lint --fail-severity warn --ruleset .ci/spectral.yaml httpapi/openapi.json; \
+		bin/spectral-$(SPECTRAL)/node_modules/.bin/spectral lint --fail-severity warn \
+			--ruleset .ci/spectral.yaml httpapi/openapi.json; \
 	fi
 
 # golangci-lint has more dependencies than Tiercel, so it has a module of its own. It is
@@ -108,11 +114,13 @@ sim:
 
 # Clusters of 2 to 20 nodes: slower, so fewer.
 sim-cluster:
-	TIERCEL_SEEDS=$(CLUSTER_SEEDS) TIERCEL_SEED=$(SEED) go test -count=1 -timeout 120m -run 'TestClusterSeeds' ./actors/simtest
+	TIERCEL_SEEDS=$(CLUSTER_SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m -run 'TestClusterSeeds' ./actors/simtest
 
 # Two clusters with a link between them.
 sim-links:
-	TIERCEL_LINK_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) go test -count=1 -timeout 120m -run 'TestLinkSeeds' ./actors/simtest
+	TIERCEL_LINK_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m -run 'TestLinkSeeds' ./actors/simtest
 
 sim-fresh:
 	@echo "fresh seed $(FRESH_SEED); repeat with: make sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)"
@@ -125,7 +133,8 @@ sim-fresh:
 # it needs root and iptables.
 drill-partitions:
 	@if unshare -n iptables -L >/dev/null 2>&1; then \
-		unshare -n sh -c 'ip link set lo up && go test -count=1 -timeout 20m -tags partitions -run TestPartition -v $(DRILLS)'; \
+		unshare -n sh -c 'ip link set lo up && \
+			go test -count=1 -timeout 20m -tags partitions -run TestPartition -v $(DRILLS)'; \
 	else \
 		echo "partitions: NOT RUN, they need root, unshare, ip and iptables"; \
 	fi
@@ -133,9 +142,13 @@ drill-partitions:
 # Disks of real processes that hang, fail and fill up, in a mount namespace of its own;
 # it needs root, loop devices and mkfs.ext4.
 drill-disks:
-	@if unshare -m sh -c 'mount --make-rprivate / && d=$$(mktemp -d) && truncate -s 16M $$d.img && mkfs.ext4 -q -F $$d.img && mount -o loop $$d.img $$d && umount $$d; s=$$?; rm -rf $$d $$d.img; exit $$s' >/dev/null 2>&1; then \
-		tests=TestDisk; if ! command -v bindfs >/dev/null 2>&1; then tests=TestDisk_OneThat; echo "a disk that answers nothing: NOT RUN, it needs bindfs"; fi; \
-		unshare -m sh -c 'mount --make-rprivate / && go test -count=1 -timeout 20m -tags disks -run '"$${tests}"' -v $(DRILLS)'; \
+	@if unshare -m sh -c 'mount --make-rprivate / && d=$$(mktemp -d) && truncate -s 16M $$d.img && \
+			mkfs.ext4 -q -F $$d.img && mount -o loop $$d.img $$d && umount $$d; \
+			s=$$?; rm -rf $$d $$d.img; exit $$s' >/dev/null 2>&1; then \
+		tests=TestDisk; if ! command -v bindfs >/dev/null 2>&1; then \
+			tests=TestDisk_OneThat; echo "a disk that answers nothing: NOT RUN, it needs bindfs"; fi; \
+		unshare -m sh -c 'mount --make-rprivate / && \
+			go test -count=1 -timeout 20m -tags disks -run '"$${tests}"' -v $(DRILLS)'; \
 	else \
 		echo "disks: NOT RUN, they need root, unshare, loop devices and mkfs.ext4"; \
 	fi
@@ -167,7 +180,8 @@ drill-upgrade:
 drills: monitoring
 monitoring:
 	@if command -v prometheus >/dev/null 2>&1 && command -v promtool >/dev/null 2>&1; then \
-		promtool check rules deploy/monitoring/alerts.yaml && promtool test rules deploy/monitoring/alerts_test.yaml && \
+		promtool check rules deploy/monitoring/alerts.yaml && \
+		promtool test rules deploy/monitoring/alerts_test.yaml && \
 		go test -count=1 -timeout 20m -tags monitoring -run TestMonitoring $(DRILLS); \
 	else \
 		echo "monitoring: NOT RUN, it needs prometheus and promtool"; \
@@ -200,13 +214,15 @@ $(DASHBOARD)/node_modules/.package-lock.json: $(DASHBOARD)/package-lock.json
 
 # The Python client against real nodes. PYTHON names the interpreter: the first one that has numpy, fsspec and pandas.
 PYTHON_EXTRAS := -c 'import numpy, fsspec, pandas' 2>/dev/null
-PYTHON ?= $(shell ! python3 $(PYTHON_EXTRAS) && /usr/bin/python3 $(PYTHON_EXTRAS) && echo /usr/bin/python3 || echo python3)
+PYTHON ?= $(shell ! python3 $(PYTHON_EXTRAS) && /usr/bin/python3 $(PYTHON_EXTRAS) && \
+	echo /usr/bin/python3 || echo python3)
 python:
 	@python='$(PYTHON)'; if ! $$python -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; then \
 		echo "Python client: NOT RUN, it needs Python 3.9"; \
 	else \
 		$$python $(PYTHON_EXTRAS) || echo "Python client with numpy, fsspec and pandas: NOT RUN, it needs them"; \
-		$(MAKE) --no-print-directory build && cd clients/python && TIERCEL=$(CURDIR)/bin/tiercel $$python -m unittest discover -s tests; \
+		$(MAKE) --no-print-directory build && cd clients/python && \
+			TIERCEL=$(CURDIR)/bin/tiercel $$python -m unittest discover -s tests; \
 	fi
 
 # Vectors a second that one Python process writes and gathers.
@@ -265,7 +281,8 @@ proto:
 	go run ./internal/apidoc
 
 lint:
-	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
+	@unformatted=$$(gofmt -l .); \
+	if [ -n "$$unformatted" ]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 	go vet ./...
 	go tool staticcheck ./...
 
@@ -275,7 +292,8 @@ fuzz:
 	@for file in $$(grep -rlE '^func Fuzz' --include='*_test.go' .); do \
 		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' $$file); do \
 			echo "fuzz $$target in $$(dirname $$file) for $(FUZZTIME)"; \
-			go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x "$$(dirname $$file)" || exit 1; \
+			go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x \
+				"$$(dirname $$file)" || exit 1; \
 		done; \
 	done
 

@@ -12285,7 +12285,8 @@ type RaftMessages struct {
 	Last          uint64 `protobuf:"varint,16,opt,name=last,proto3" json:"last,omitempty"`
 	LastTerm      uint64 `protobuf:"varint,17,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // newest entry of the sender's log; 0: none, or of an older program
 	Leaving       bool   `protobuf:"varint,18,opt,name=leaving,proto3" json:"leaving,omitempty"`                   // the sender's log has lost entries; it gives the log up when the leader can spare it
-	Alone         bool   `protobuf:"varint,19,opt,name=alone,proto3" json:"alone,omitempty"`                       // the only voter asks its standby for what its log lacks, before it leads; also in the answer
+	// The only voter asks its standby for what its log lacks, before it leads; also in the answer.
+	Alone         bool `protobuf:"varint,19,opt,name=alone,proto3" json:"alone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14738,7 +14739,7 @@ type LicenseFeature struct {
 	Title         string                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
 	Granted       bool                   `protobuf:"varint,3,opt,name=granted,proto3" json:"granted,omitempty"`
 	Tiers         []uint32               `protobuf:"varint,4,rep,packed,name=tiers,proto3" json:"tiers,omitempty"`
-	Level         string                 `protobuf:"bytes,5,opt,name=level,proto3" json:"level,omitempty"`
+	Level         string                 `protobuf:"bytes,5,opt,name=level,proto3" json:"level,omitempty"` // the lowest that has it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -1177,9 +1177,10 @@ type FileAttributes struct {
 	Crc32C         uint32                 `protobuf:"fixed32,8,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Conditions     *Conditions            `protobuf:"bytes,9,opt,name=conditions,proto3" json:"conditions,omitempty"`
 	ModifiedUnixMs int64                  `protobuf:"varint,10,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"` // 0: the proposal's time
-	LinkStamp      *LinkStamp             `protobuf:"bytes,11,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`                   // the write is a change of a linked cluster, and applies only if it is newer
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The write is a change of a linked cluster, and applies only if it is newer.
+	LinkStamp     *LinkStamp `protobuf:"bytes,11,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FileAttributes) Reset() {

@@ -11,6 +11,12 @@ import (
 
 var deterministic = proto.MarshalOptions{Deterministic: true}
 
+// SetAttributes sets the fields that a row takes unchanged from its write.
+func (x *FileRow) SetAttributes(f *FileAttributes) {
+	x.SizeBytes, x.Crc32C, x.Tier, x.TierAsked = f.SizeBytes, f.Crc32C, f.Tier, f.TierAsked
+	x.ContentType, x.Meta, x.LinkStamp = f.ContentType, f.Meta, f.LinkStamp
+}
+
 // SizeAtMost returns an upper bound of a command's encoded size, in bytes. For a plain PutFile it is much cheaper than
 // proto.Size.
 func SizeAtMost(c *Command) int {

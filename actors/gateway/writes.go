@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
@@ -56,40 +57,14 @@ func checkPut(f *messages.FileAttributes, idempotencyKey string, body []byte) er
 		return model.Errorf(model.CodeTooLarge, "put",
 			"a body of %d bytes must be sent as an upload in parts of at most %d", len(body), model.MaxExtentBytes)
 	}
-	if f.SizeBytes != uint64(len(body)) {
-		return model.Errorf(model.CodeInvalidArgument, "put",
-			"the body has %d bytes but %d were announced", len(body), f.SizeBytes)
-	}
 	return nil
 }
 
 func checkFile(f *messages.FileAttributes, idempotencyKey string) error {
-	if err := model.CheckTenant(f.Tenant); err != nil {
-		return err
+	if field, mustBe := catalog.BadAttribute(f, idempotencyKey); field != "" {
+		return model.Errorf(model.CodeInvalidArgument, "put", "the file's %s must be %s", field, mustBe)
 	}
-	if err := model.CheckStoredPath(f.Path); err != nil {
-		return err
-	}
-	if t := model.Tier(f.TierAsked); f.TierAsked != 0 && (f.TierAsked > 255 || !t.Valid()) {
-		return model.Errorf(model.CodeInvalidArgument, "put",
-			"tier %d does not exist; there are 1, 2 and 3", f.TierAsked)
-	}
-	if len(idempotencyKey) > model.MaxIdempotencyKeyBytes {
-		return model.Errorf(model.CodeInvalidArgument, "put",
-			"the Idempotency-Key has %d bytes; at most %d are allowed", len(idempotencyKey),
-			model.MaxIdempotencyKeyBytes)
-	}
-	meta := 0
-	for k, v := range f.Meta {
-		meta += len(k) + len(v)
-	}
-	if len(f.Meta) > model.MaxMetaEntries || meta > model.MaxMetaBytes ||
-		len(f.ContentType) > model.MaxContentTypeBytes {
-		return model.Errorf(model.CodeInvalidArgument, "put",
-			"the metadata is too large: at most %d entries and %d bytes, and %d bytes of Content-Type",
-			model.MaxMetaEntries, model.MaxMetaBytes, model.MaxContentTypeBytes)
-	}
-	return nil
+	return checkName(f.Tenant, f.Path)
 }
 
 func lane(tenant, path string) string { return tenant + "\x00" + path }
@@ -105,11 +80,9 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 	}
 	if err == nil {
 		r.Row = &messages.FileRow{
-			Version: result.Version, SizeBytes: o.file.SizeBytes, Crc32C: o.file.Crc32C, Tier: o.file.Tier,
-			TierAsked:      o.file.TierAsked,
-			ModifiedUnixMs: result.ModifiedUnixMs, ContentType: o.file.ContentType, Meta: o.file.Meta,
-			Versioned: result.Versioned,
+			Version: result.Version, ModifiedUnixMs: result.ModifiedUnixMs, Versioned: result.Versioned,
 		}
+		r.Row.SetAttributes(o.file)
 		if o.extent != nil {
 			r.InSync = o.inSync
 			r.Row.Extents = []*messages.Extent{o.extent}

@@ -267,3 +267,17 @@ func TestUpload_ItsReceiptNamesWhereItsPartsAre(t *testing.T) {
 	}
 	assert.Equal(t, []string{"1 on there: true", "2 on there: true"}, held)
 }
+
+// Text that protobuf cannot encode would make the log drop the commands of the whole group.
+func TestPut_TextThatIsNotUTF8NeverJoinsAGroup(t *testing.T) {
+	for field, spoil := range map[string]func(*messages.Put){
+		"meta":            func(p *messages.Put) { p.File.Meta = map[string]string{"a": "\xff"} },
+		"content_type":    func(p *messages.Put) { p.File.ContentType = "\xff" },
+		"idempotency_key": func(p *messages.Put) { p.IdempotencyKey = "\xff" },
+	} {
+		p := &messages.Put{File: file("/a", 0)}
+		spoil(p)
+		_, err := newPut(p)
+		require.ErrorContains(t, err, field+" must be UTF-8")
+	}
+}

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,22 +32,30 @@ func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messa
 	if file.SizeBytes > model.MaxContentBytes {
 		return tooLarge("size_bytes", model.MaxContentBytes)
 	}
-	field := ""
-	switch {
-	case !validTier(file.Tier):
-		field = "tier"
-	case file.TierAsked > uint32(model.TierRebuildable):
-		field = "tier_asked"
-	case !validText(file.ContentType, model.MaxContentTypeBytes):
-		field = "content_type"
-	case !validText(e.cmd.IdempotencyKey, model.MaxIdempotencyKeyBytes):
-		field = "idempotency_key"
-	case !validMeta(file.Meta):
-		field = "meta"
-	default:
-		return nil
+	if !validTier(file.Tier) {
+		return badField("tier")
 	}
-	return badField(field)
+	if field, _ := BadAttribute(file, e.cmd.IdempotencyKey); field != "" {
+		return badField(field)
+	}
+	return nil
+}
+
+// BadAttribute returns the first attribute from a client that apply would refuse, and what it must be. The field is ""
+// if there is none. A gateway calls it before it stores any content.
+func BadAttribute(file *messages.FileAttributes, idempotencyKey string) (field, mustBe string) {
+	const text = "UTF-8 of at most %d bytes"
+	switch {
+	case file.TierAsked > uint32(model.TierRebuildable):
+		return "tier_asked", "1, 2 or 3"
+	case !validText(file.ContentType, model.MaxContentTypeBytes):
+		return "content_type", fmt.Sprintf(text, model.MaxContentTypeBytes)
+	case !validText(idempotencyKey, model.MaxIdempotencyKeyBytes):
+		return "idempotency_key", fmt.Sprintf(text, model.MaxIdempotencyKeyBytes)
+	case !validMeta(file.Meta):
+		return "meta", fmt.Sprintf(text+" in at most %d named entries", model.MaxMetaBytes, model.MaxMetaEntries)
+	}
+	return "", ""
 }
 
 func validMeta(meta map[string]string) bool {

@@ -162,13 +162,7 @@ func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileR
 	row := &c.file
 	row.Reset()
 	row.Version = e.index
-	row.SizeBytes = file.SizeBytes
-	row.Crc32C = file.Crc32C
-	row.Tier = file.Tier
-	row.TierAsked = file.TierAsked
-	row.ContentType = file.ContentType
-	row.Meta = file.Meta
-	row.LinkStamp = file.LinkStamp
+	row.SetAttributes(file)
 	if charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
 		row.ChargedBytes = uint64(charge)
 	}

@@ -11,7 +11,6 @@ import (
 	"tiercel/cluster/warning"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
-	"tiercel/internal/version"
 )
 
 // clusterStatus formats the answer of /cluster/status.
@@ -147,21 +146,4 @@ func size(n *int64) string {
 		return "unknown"
 	}
 	return config.FormatBytes(*n)
-}
-
-func (a *app) versionCommand() *command {
-	var output string
-	cmd := &command{
-		Use:   "version",
-		Short: "Show which build this is",
-		Long: `Shows the version of this program. It asks no server; 'tiercel workers --output json' has
-the versions of the nodes.`,
-		Example: "  tiercel version\n  tiercel version --output json",
-		Args:    wantArgs(0, 0, ""),
-		RunE: func(*command, []string) error {
-			return a.printResult(output, version.Get(), "tiercel %s\n", version.String())
-		},
-	}
-	addOutput(cmd.Flags(), &output)
-	return cmd
 }

@@ -11,8 +11,8 @@ import (
 
 const maxColumns, tabColumns = 120, 4
 
-// checkWidths limits the lines of Go code and of Markdown prose. Lines that cannot be broken without changing their
-// meaning are left out: those of multi-line strings, of tables and of code blocks.
+// checkWidths limits the lines of Go, protobuf, Python, the Makefile and Markdown prose. Lines that cannot be broken
+// without changing their meaning are left out: those of multi-line strings, of tables and of code blocks.
 func checkWidths(t *Tree) []Violation {
 	var found []Violation
 	check := func(path string, number int, line string) {
@@ -27,6 +27,13 @@ func checkWidths(t *Tree) []Violation {
 		for i, line := range strings.Split(f.text, "\n") {
 			if !f.generated && !verbatim[i+1] {
 				check(f.path, i+1, line)
+			}
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(t.texts)) {
+		if path == "Makefile" || strings.HasSuffix(path, ".proto") || strings.HasSuffix(path, ".py") {
+			for i, line := range strings.Split(t.texts[path], "\n") {
+				check(path, i+1, line)
 			}
 		}
 	}

@@ -102,8 +102,8 @@ class Calls:
     ) -> Answer:
         """Returns the answer to a request, or raises what the server said against it.
 
-        With `whole` its body is read into `data`, and an answer that breaks off is asked for again. Otherwise the caller
-        reads the body, and closes the answer.
+        With `whole` its body is read into `data`, and an answer that breaks off is asked for again. Otherwise the
+        caller reads the body, and closes the answer.
         """
         target = BASE + quote(path, safe="/-._~") + ("?" + urlencode(query, quote_via=quote) if query else "")
         all_headers = self._headers(headers or {})

@@ -138,7 +138,8 @@ class Client:
         receipt = Receipt.of(self._calls.json("PUT", _file(path), body, headers=headers))
         if not sent.matches(receipt.checksum_crc32c):
             raise Corrupt(
-                f"{path} was stored with the checksum {receipt.checksum_crc32c} instead of {sent.text()}: store it again"
+                f"{path} was stored with the checksum {receipt.checksum_crc32c} instead of {sent.text()}: "
+                "store it again"
             )
         return receipt
 

@@ -1,0 +1,20 @@
+package main
+
+import "tiercel/internal/version"
+
+func (a *app) versionCommand() *command {
+	var output string
+	cmd := &command{
+		Use:   "version",
+		Short: "Show which build this is",
+		Long: `Shows the version of this program. It asks no server; 'tiercel workers --output json' has
+the versions of the nodes.`,
+		Example: "  tiercel version\n  tiercel version --output json",
+		Args:    wantArgs(0, 0, ""),
+		RunE: func(*command, []string) error {
+			return a.printResult(output, version.Get(), "tiercel %s\n", version.String())
+		},
+	}
+	addOutput(cmd.Flags(), &output)
+	return cmd
+}
