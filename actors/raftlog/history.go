@@ -81,8 +81,8 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 	}
 	m.Last, m.LastTerm = l.end()
 	// A follower reports nothing to a member before it has heard what that member remembers (see checkStart).
-	_, seenAt := l.history.firstTerms[to]
-	if term := l.termAt(l.committed); term != 0 && (seenAt || l.leading || l.leader == raft.None) {
+	_, known := l.history.firstTerms[to]
+	if term := l.termAt(l.committed); term != 0 && (known || l.leading || l.leader == raft.None) {
 		m.Committed, m.CommittedTerm = l.committed, term
 		l.history.reportedTo[to] = l.committed
 	}
@@ -191,7 +191,7 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 	l.history.helloSentAt = now
 	var notified []uint64
 	for _, id := range slices.Concat(l.conf.Voters, l.conf.VotersOutgoing, l.conf.Learners) {
-		if _, seenAt := l.history.firstTerms[id]; seenAt && l.leader != raft.None {
+		if _, known := l.history.firstTerms[id]; known && l.leader != raft.None {
 			continue
 		}
 		if node, known := l.peers.nodes[id]; known && id != l.cfg.RaftID && !slices.Contains(notified, id) {
@@ -220,7 +220,7 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	}
 	l.history.ends[m.From] = logconf.Position{Term: m.LastTerm, Index: m.Last}
 	l.history.reported[m.From] = max(l.history.reported[m.From], m.Committed)
-	if _, seenAt := l.history.firstTerms[m.From]; !seenAt {
+	if _, known := l.history.firstTerms[m.From]; !known {
 		l.history.firstTerms[m.From] = m.Term
 		l.checkStart(ctx, m)
 	}

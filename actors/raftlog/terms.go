@@ -37,8 +37,8 @@ func (l *Log) raiseTerm(ctx *runtime.Context) {
 // terms. Raft then refuses the candidate, which campaigns again in a later term.
 func (l *Log) skipUsedTerms(ctx *runtime.Context, request *raftpb.Message) {
 	mayHaveUsedIt := func(id uint64) bool {
-		term, seenAt := l.history.firstTerms[id]
-		return id != l.cfg.RaftID && id != request.GetFrom() && (!seenAt || term >= request.GetTerm())
+		term, known := l.history.firstTerms[id]
+		return id != l.cfg.RaftID && id != request.GetFrom() && (!known || term >= request.GetTerm())
 	}
 	if !l.history.hadLeader && request.GetTerm() >= l.state.GetTerm() &&
 		slices.ContainsFunc(slices.Concat(l.conf.Voters, l.conf.VotersOutgoing), mayHaveUsedIt) {

@@ -6,7 +6,7 @@ const (
 	// groupSiblings is the number of concurrent writers below which no write is delayed.
 	groupSiblings = 8
 	// GroupWrites and GroupBytes each make a group full: a larger one saves little more.
-	GroupWrites, GroupBytes = 32, 512 << 10
+	GroupWrites, GroupBytes = 64, 512 << 10
 	// MaxGroupDelay is the longest that a write waits for others.
 	MaxGroupDelay = 10 * time.Millisecond
 )

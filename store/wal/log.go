@@ -57,6 +57,7 @@ type segment struct {
 	file    vfs.File
 	size    int64 // of the intact content
 	durable int64 // how much of it is synced
+	padded  int64 // where its padding may end
 }
 
 func (s *segment) path() string { return path.Join(files.LogDir, s.name()) }
@@ -140,7 +141,7 @@ func (w *Log) rotateFor(entries []Entry) error {
 	if a.size < w.opt.SegmentBytes && first >= a.first {
 		return nil
 	}
-	if err := w.syncActive(); err != nil {
+	if err := w.finishActive(); err != nil {
 		return err
 	}
 	prevTerm, err := w.index.term(first - 1)
@@ -194,6 +195,7 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 	w.mu.Lock()
 	a.size += int64(len(buf))
 	w.mu.Unlock()
+	w.pad(a, len(buf))
 	return nil
 }
 
@@ -271,7 +273,7 @@ func (w *Log) Close() error {
 	defer w.work.Unlock()
 	var errs []error
 	if w.poisoned == nil {
-		errs = append(errs, w.syncActive())
+		errs = append(errs, w.finishActive())
 		for _, s := range w.segments {
 			errs = append(errs, w.keep(s))
 		}

@@ -200,8 +200,10 @@ func (r *recoverer) readSegment(s *segment, oldest, newest bool) error {
 	if err != nil {
 		return err
 	}
-	r.torn += s.size - end
-	s.size = end
+	if !isPadding(s, end) {
+		r.torn += s.size - end
+	}
+	s.size, s.padded = end, s.size
 	return nil
 }
 
@@ -265,7 +267,7 @@ func (r *recoverer) renew() error {
 		return nil
 	}
 	old := w.active()
-	if old.size == segmentHeader && r.torn == 0 {
+	if old.padded == segmentHeader {
 		old.durable = old.size
 		if err := w.fs.SyncDir(files.LogDir); err != nil {
 			return files.Unavailable(err, "open log", "log/ cannot be synced")

@@ -1,0 +1,53 @@
+package wal
+
+import (
+	"bytes"
+	"errors"
+
+	"tiercel/store/internal/files"
+)
+
+// The active segment is padded with zeros ahead of its frames. An append then overwrites blocks that the file has
+// already, so its sync writes no metadata and takes about half the time. Older segments and a closed log have no
+// padding. A program that does not know padding drops it as an unfinished append.
+const (
+	maxPadding = 256 << 10
+	// A segment is padded once it has 1/padFrom of its full size.
+	padFrom = 256
+)
+
+var zeros [maxPadding]byte
+
+// pad adds padding after an append of n bytes has used it up. Large appends would only be written twice.
+func (w *Log) pad(a *segment, n int) {
+	ahead := min(a.size, maxPadding)
+	if a.size < a.padded || a.size < w.opt.SegmentBytes/padFrom || int64(n) > ahead/4 {
+		return
+	}
+	a.padded = a.size + ahead
+	_, _ = a.file.WriteAt(zeros[:ahead], a.size) // appends work without it, also on a full disk
+}
+
+// finishActive makes the active segment durable, without padding. A failure poisons the log.
+func (w *Log) finishActive() error {
+	a := w.active()
+	if err := w.syncActive(); err != nil || a.padded <= a.size {
+		return err
+	}
+	// Truncate would also extend a file that was cut from outside.
+	if w.poisoned = files.SizeAtLeast(a.file, uint64(a.size)); w.poisoned == nil {
+		w.poisoned = errors.Join(a.file.Truncate(a.size), a.file.Sync())
+	}
+	a.padded = 0
+	return w.usable("end log segment")
+}
+
+// isPadding reports whether all of a segment after end is padding.
+func isPadding(s *segment, end int64) bool {
+	if s.size-end > maxPadding {
+		return false
+	}
+	rest := make([]byte, s.size-end)
+	n, _ := s.file.ReadAt(rest, end)
+	return n == len(rest) && bytes.Equal(rest, zeros[:n])
+}

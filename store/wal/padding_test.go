@@ -1,0 +1,48 @@
+package wal
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/store/internal/storetest"
+	"tiercel/store/vfs"
+)
+
+func TestPadding_KeepsTheFileSizeStillAndIsNoDamage(t *testing.T) {
+	fsys, opt := vfs.NewMemFS(1), Options{SegmentBytes: 1 << 20}
+	w, _, err := Open(fsys, opt)
+	require.NoError(t, err)
+	size := func() int64 {
+		info, err := fsys.Stat(w.active().path())
+		require.NoError(t, err)
+		return info.Size
+	}
+	sizes := map[int64]bool{}
+	for i := uint64(1); i <= 1000; i++ {
+		require.NoError(t, w.Append(nil, logged(i, i, 1), true))
+		sizes[size()] = true
+	}
+	require.Less(t, len(sizes), 100, "most syncs must write no metadata")
+
+	_, rec, err := Open(fsys, Options{ReadOnly: true})
+	require.NoError(t, err)
+	require.Equal(t, &Recovery{First: 1, Last: 1000}, rec)
+	require.NoError(t, w.Close())
+	require.Equal(t, w.Bytes(), size())
+}
+
+func TestPadding_SurvivesACrashAnywhere(t *testing.T) {
+	scenario := func(fsys *vfs.MemFS) any {
+		w, _, err := Open(fsys, Options{SegmentBytes: 1500})
+		r := &walRun{w: w, may: []walModel{{}}, dead: err != nil}
+		for i := uint64(1); i <= 40; i++ {
+			r.append(nil, logged(i, i, 1), i%3 != 0)
+		}
+		return r
+	}
+	storetest.CrashSuite{
+		Seeds: 4, Scenario: scenario, Check: checkWAL,
+		Recover: func(fsys *vfs.MemFS) { _, _, _ = Open(fsys, Options{}) },
+	}.Run(t)
+}
