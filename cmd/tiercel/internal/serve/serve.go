@@ -45,7 +45,6 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	}
 	s.state.Store(&readiness{reason: "the node is starting"})
 	s.memory = limitMemory(log)
-	addProcessors()
 	// This ballast keeps a small heap from being collected every few milliseconds under load, which costs 5 % of the
 	// CPU. It is never touched, so it takes no memory.
 	floor := make([]byte, s.memory.floor)
