@@ -38,6 +38,11 @@ func (c *call) backup() error {
 	if err != nil {
 		return err
 	}
+	if made.Pending != 0 {
+		c.ctx.SetStatusCode(fasthttp.StatusAccepted)
+		c.ctx.Response.Header.Set(headerPending, strconv.FormatUint(made.Pending, 10))
+		return nil
+	}
 	first, err := operate[*messages.FetchSnapshotReply](c, &messages.FetchSnapshot{Index: made.Index})
 	if err != nil {
 		return err
@@ -63,21 +68,24 @@ func (c *call) backup() error {
 	return nil
 }
 
-// prepareBackup waits for the snapshot as long as it makes progress. It reports the progress only to a client that asks
-// for it, because some clients take an interim response for the final one.
-func (c *call) prepareBackup() (*messages.PrepareBackupReply, error) {
-	report := string(c.ctx.Request.Header.Peek("Prefer")) == "processing"
-	for pending := uint64(0); ; {
-		made, err := operate[*messages.PrepareBackupReply](c, &messages.PrepareBackup{Polls: true, Pending: pending})
-		if err != nil || made.Pending == 0 {
+// headerPending carries the number of an unfinished backup to a client that polls, and back.
+const headerPending = "X-Backup-Pending"
+
+// prepareBackup waits for the snapshot as long as it makes progress. For a client that polls, it returns after each
+// step of progress, with Pending set.
+func (c *call) prepareBackup() (made *messages.PrepareBackupReply, err error) {
+	pending, polls := uint64(0), string(c.ctx.Request.Header.Peek(headerPending))
+	if polls != "" {
+		if pending, err = strconv.ParseUint(polls, 10, 64); err != nil {
+			return nil, badHeader("%s must be 0, or the number from the last answer", headerPending)
+		}
+	}
+	for {
+		made, err = operate[*messages.PrepareBackupReply](c, &messages.PrepareBackup{Polls: true, Pending: pending})
+		if err != nil || made.Pending == 0 || polls != "" {
 			return made, err
 		}
 		pending = made.Pending
-		if report {
-			if _, err := io.WriteString(c.ctx.Conn(), "HTTP/1.1 102 Processing\r\n\r\n"); err != nil {
-				return nil, model.Errorf(model.CodeUnavailable, "backup", "the client has gone: %w", err)
-			}
-		}
 	}
 }
 

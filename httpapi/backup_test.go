@@ -2,8 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"io"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -110,14 +108,14 @@ func TestStatus_SaysHowMuchARecoveryWouldMiss(t *testing.T) {
 func TestBackup_ReportsTheProgressOfItsSnapshotOnlyOnRequest(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.backup.content, w.gw.backup.polls = []byte("catalog"), 3
-	for header, interim := range map[string]int{"": 0, "Prefer: processing\r\n": 3} {
-		conn, err := w.dial()
-		require.NoError(t, err)
-		io.WriteString(conn,
-			"GET "+basePath+"/cluster/backup HTTP/1.1\r\nHost: t\r\nConnection: close\r\n"+header+"\r\n")
-		got, _ := io.ReadAll(conn)
-		conn.Close()
-		want := strings.Repeat("HTTP/1.1 102 Processing\r\n\r\n", interim) + "HTTP/1.1 200 "
-		assert.Regexp(t, "(?s)^"+want+".*catalog$", string(got))
+	const request = "GET " + basePath + "/cluster/backup HTTP/1.1\r\nHost: t\r\n"
+	assert.Equal(t, "catalog", string(w.raw(request+"\r\n").body))
+	pending := "0"
+	for range 3 {
+		r := w.raw(request + "X-Backup-Pending: " + pending + "\r\n\r\n")
+		require.Equal(t, 202, r.status)
+		pending = r.header.Get("X-Backup-Pending")
 	}
+	assert.Equal(t, "catalog", string(w.raw(request+"X-Backup-Pending: "+pending+"\r\n\r\n").body))
+	wantError(t, w.raw(request+"X-Backup-Pending: x\r\n\r\n"), 400, "invalid_argument")
 }

@@ -133,15 +133,14 @@ type tarStream struct {
 	ahead  []foundRow       // looked up
 	lost   error            // why the catalog does not answer any more
 
-	out    bytes.Buffer // made, not sent yet
-	tar    *tar.Writer
-	buf    *[]byte
-	src    *source // the file under way, or nil
-	at     int64   // in it
-	end    int64   // of its range
-	over   bool
-	broken error // why the response is cut
-	held   share
+	out  bytes.Buffer // made, not sent yet
+	tar  *tar.Writer
+	buf  *[]byte
+	src  *source // the file under way, or nil
+	at   int64   // in it
+	end  int64   // of its range
+	over bool
+	held share
 
 	route *route
 	start time.Time
@@ -195,27 +194,18 @@ func (st *tarStream) lookAhead() error {
 	return nil
 }
 
-// Entries are sent together, until they have sendBytes or the first has waited for sendAfter.
-const sendBytes, sendAfter = 64 << 10, 5 * time.Millisecond
-
-// fill makes the next bytes of the response unless some are unsent. It returns io.EOF at the end. An error is returned
-// only after the entries before it were sent.
+// fill makes the next bytes of the response unless some are unsent. It returns io.EOF at the end.
 func (st *tarStream) fill() error {
-	if st.out.Len() > 0 {
-		return nil
-	}
-	for began := time.Now(); !st.over && st.broken == nil; {
-		if st.broken = st.more(); st.broken != nil {
-			st.s.cfg.Logger.Error("response cut", "request_id", st.id, "error", st.broken.Error())
+	for st.out.Len() == 0 {
+		if st.over {
+			return io.EOF
 		}
-		if st.out.Len() >= sendBytes || st.out.Len() > 0 && time.Since(began) >= sendAfter {
-			break
+		if err := st.more(); err != nil {
+			st.s.cfg.Logger.Error("response cut", "request_id", st.id, "error", err.Error())
+			return err
 		}
 	}
-	if st.out.Len() > 0 {
-		return nil
-	}
-	return cmp.Or(st.broken, io.EOF)
+	return nil
 }
 
 // Read implements io.Reader.
@@ -231,13 +221,20 @@ func (st *tarStream) SupportsBodyWriteTo() bool { return true }
 
 // WriteTo sends the rest of the response.
 func (st *tarStream) WriteTo(w io.Writer) (total int64, err error) {
-	for st.fill() == nil {
-		n, err := st.out.WriteTo(w)
-		if total += n; err != nil {
-			return total, err
+	out := newCoalescer(w)
+	defer func() {
+		if err = cmp.Or(err, out.flush()); err != nil {
+			st.over = false // Close counts the response as cut
+		}
+	}()
+	for err == nil && (!st.over || st.out.Len() > 0) {
+		if err = st.fill(); err == nil {
+			var n int64
+			n, err = st.out.WriteTo(out)
+			total += n
 		}
 	}
-	return total, st.broken
+	return total, err
 }
 
 // more makes the next piece: of the file under way, or the header of the next and

@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/http/httptrace"
-	"net/textproto"
 	"strconv"
 	"time"
 
@@ -42,13 +40,16 @@ func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progre
 	ctx, w := newWatch(ctx, c.timeout)
 	defer w.stop()
 	k := &call{op: "backup", method: http.MethodGet, path: "/cluster/backup"}
-	// The server sends interim responses while its snapshot makes progress.
-	k.header = http.Header{"Prefer": {"processing"}}
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
-		w.moved()
-		return nil
-	}})
+	// The server answers 202 after each step of progress until its snapshot is complete.
+	const pending = "X-Backup-Pending"
+	k.header = http.Header{pending: {"0"}}
 	resp, err := c.send(ctx, k)
+	for err == nil && resp.StatusCode == http.StatusAccepted && resp.Header.Get(pending) != "" {
+		_ = resp.Body.Close() // it is empty
+		w.moved()
+		k.header.Set(pending, resp.Header.Get(pending))
+		resp, err = c.send(ctx, k)
+	}
 	if err != nil {
 		return err
 	}

@@ -77,12 +77,14 @@ func TestBackup_WaitsWhileTheServerReportsProgress(t *testing.T) {
 	serve := func(conn net.Conn) {
 		defer conn.Close()
 		r, err := http.ReadRequest(bufio.NewReader(conn))
-		if err != nil || r.Header.Get("Prefer") != "processing" {
+		if err != nil {
 			return
 		}
-		for range 20 {
+		if pending, _ := strconv.Atoi(r.Header.Get("X-Backup-Pending")); pending < 20 {
 			sleep(context.Background(), DefaultTimeout/2)
-			io.WriteString(conn, "HTTP/1.1 102 Processing\r\n\r\n")
+			io.WriteString(conn, "HTTP/1.1 202 Accepted\r\nConnection: close\r\nContent-Length: 0\r\n"+
+				"X-Backup-Pending: "+strconv.Itoa(pending+1)+"\r\n\r\n")
+			return
 		}
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nX-Backup-Index: 7\r\nContent-Length: 1\r\n\r\nx")
 	}

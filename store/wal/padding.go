@@ -7,7 +7,7 @@ import (
 	"tiercel/store/internal/files"
 )
 
-// The active segment is padded with zeros ahead of its frames. An append then overwrites blocks that the file has
+// The active segment is padded ahead of its frames. An append then overwrites blocks that the file has
 // already, so its sync writes no metadata and takes about half the time. Older segments and a closed log have no
 // padding. A program that does not know padding drops it as an unfinished append.
 const (
@@ -16,7 +16,8 @@ const (
 	padFrom = 256
 )
 
-var zeros [maxPadding]byte
+// padding is not zeros, so that frames which a disk has zeroed still count as a damaged tail.
+var padding = bytes.Repeat([]byte{'.'}, maxPadding)
 
 // pad adds padding after an append of n bytes has used it up. Large appends would only be written twice.
 func (w *Log) pad(a *segment, n int) {
@@ -25,7 +26,7 @@ func (w *Log) pad(a *segment, n int) {
 		return
 	}
 	a.padded = a.size + ahead
-	_, _ = a.file.WriteAt(zeros[:ahead], a.size) // appends work without it, also on a full disk
+	_, _ = a.file.WriteAt(padding[:ahead], a.size) // appends work without it, also on a full disk
 }
 
 // finishActive makes the active segment durable, without padding. A failure poisons the log.
@@ -49,5 +50,5 @@ func isPadding(s *segment, end int64) bool {
 	}
 	rest := make([]byte, s.size-end)
 	n, _ := s.file.ReadAt(rest, end)
-	return n == len(rest) && bytes.Equal(rest, zeros[:n])
+	return n == len(rest) && bytes.Equal(rest, padding[:n])
 }

@@ -30,6 +30,15 @@ func TestPadding_KeepsTheFileSizeStillAndIsNoDamage(t *testing.T) {
 	require.Equal(t, &Recovery{First: 1, Last: 1000}, rec)
 	require.NoError(t, w.Close())
 	require.Equal(t, w.Bytes(), size())
+
+	f, err := fsys.Open(w.active().path())
+	require.NoError(t, err)
+	last := w.index.frames[len(w.index.frames)-1]
+	_, err = f.WriteAt(make([]byte, last.bytes), last.offset)
+	require.NoError(t, err)
+	_, rec, err = Open(fsys, Options{ReadOnly: true})
+	require.NoError(t, err)
+	require.EqualValues(t, last.bytes, rec.Torn, "a zeroed frame is no padding")
 }
 
 func TestPadding_SurvivesACrashAnywhere(t *testing.T) {
