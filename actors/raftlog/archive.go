@@ -50,7 +50,7 @@ func (l *Log) onReadLog(ctx *runtime.Context, m *messages.ReadLog) {
 // onWantSnapshot makes the catalog take a snapshot. All actors that have asked for one are told together when it is
 // there.
 func (l *Log) onWantSnapshot(ctx *runtime.Context, m *messages.WantSnapshot) {
-	if l.node == nil {
+	if l.node == nil || m.Index > l.committed { // the index may come from a client
 		return // the sender repeats its request
 	}
 	if newest := l.storage.newest; newest.GetIndex() >= cmp.Or(m.Index, l.applied, 1) {
