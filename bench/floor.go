@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync"
 	"syscall"
 
@@ -27,7 +26,9 @@ const floorEntryBytes = 128
 
 // startFloor starts this program again as a floor.
 func (c *contender) startFloor(dir string) error {
-	s, err := startChild(exec.Command(c.path, "floor", c.work.key, dir))
+	cmd := exec.Command(c.path, "floor", c.work.key)
+	cmd.Dir = dir
+	s, err := startChild(cmd)
 	if err != nil {
 		return err
 	}
@@ -36,9 +37,9 @@ func (c *contender) startFloor(dir string) error {
 	return nil
 }
 
-// serveFloor serves a workload from a directory, until the process is killed.
+// serveFloor serves a workload from the current directory, until the process is killed.
 func serveFloor(arguments []string, ready func(address string)) error {
-	if len(arguments) != 2 {
+	if len(arguments) != 1 {
 		return fmt.Errorf("%w: use compare --floor", errUsage)
 	}
 	chosen, err := worksByKey(arguments[0])
@@ -47,7 +48,7 @@ func serveFloor(arguments []string, ready func(address string)) error {
 	}
 	var all []*appender
 	for i := range 2 * chosen[0].nodes {
-		file, err := os.Create(filepath.Join(arguments[1], fmt.Sprint(i)))
+		file, err := os.Create(fmt.Sprint("floor-", i))
 		if err != nil {
 			return err
 		}

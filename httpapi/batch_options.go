@@ -54,10 +54,7 @@ func (b *batchBody) keyItem(it *model.BatchItem) error {
 	if b.paths == nil {
 		b.paths = make(map[string]bool)
 	}
-	switch {
-	case it.Err != nil:
-		return nil
-	case b.paths[it.Path]:
+	if b.paths[it.Path] {
 		it.Err = badItem("a batch with an Idempotency-Key may name a path only once; send this item in another batch")
 		return nil
 	}
