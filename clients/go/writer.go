@@ -71,8 +71,8 @@ type WriteError struct {
 
 // Error implements error.
 func (e *WriteError) Error() string {
-	return fmt.Sprintf("%d files were stored and %d were not; the first is %s: %s", e.Stored, len(e.Failed),
-		e.Failed[0].Path, Message(e.Failed[0].Err))
+	return fmt.Sprintf("%d files were stored and %d were not acknowledged; the first is %s: %s",
+		e.Stored, len(e.Failed), e.Failed[0].Path, Message(e.Failed[0].Err))
 }
 
 // Unwrap returns the error of the first file.

@@ -94,7 +94,7 @@ func TestWriter_NamesTheFilesThatAreRefused(t *testing.T) {
 	require.Len(t, failed.Failed, 1)
 	assert.Equal(t, "b", failed.Failed[0].Path)
 	assert.Equal(t, model.CodeQuotaExceeded, model.CodeOf(err))
-	assert.ErrorContains(t, err, "2 files were stored and 1 were not; the first is b: ")
+	assert.ErrorContains(t, err, "2 files were stored and 1 were not acknowledged; the first is b: ")
 }
 
 func TestWriter_GivesUpWhereNothingCanBeStored(t *testing.T) {

@@ -262,7 +262,10 @@ class Client:
 
     def gather(self, paths: Iterable[str], *, out: Optional[np.ndarray] = None) -> np.ndarray:
         """Returns many .npy files of the same shape and type as one array: the first axis is that of `paths`."""
-        return _gather.gather(self._calls, list(paths), out)
+        names = list(paths)
+        if isinstance(paths, str) or names and not isinstance(names[0], str):
+            raise InvalidArgument("gather takes many paths; for a folder: gather(f.path for f in client.list(folder))")
+        return _gather.gather(self._calls, names, out)
 
     def open_array(self, path: str) -> ArrayFile:
         """Opens a .npy file without reading it: `open_array(path)[1000:1064]` reads only these rows."""

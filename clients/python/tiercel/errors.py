@@ -159,7 +159,7 @@ class ClusterFull(TiercelError):
 
 
 class WriteFailed(TiercelError):
-    """Some items of a writer were not stored. `failed` has the path and the error of each."""
+    """Some items of a writer were not acknowledged. `failed` has the path and the error of each."""
 
     code = "write_failed"
 

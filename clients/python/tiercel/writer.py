@@ -190,7 +190,8 @@ class Writer:
     def _failure(self) -> WriteFailed:
         path, first = self.failed[0]
         return WriteFailed(
-            f"{self.written} items were stored and {len(self.failed)} were not; the first is {path!r}: {first}",
+            f"{self.written} items were stored and {len(self.failed)} were not acknowledged; "
+            f"the first is {path!r}: {first}",
             failed=self.failed,
         )
 
