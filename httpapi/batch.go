@@ -183,7 +183,7 @@ func (b *batchBody) next() (*model.BatchItem, error) {
 		return nil, b.answer.spool.lost
 	}
 	it, err := b.decoder.next()
-	if err == nil && it.Err == nil && b.batch.key != "" {
+	if err == nil && b.batch.key != "" {
 		err = b.keyItem(it)
 	}
 	b.items++

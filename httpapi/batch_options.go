@@ -48,18 +48,19 @@ func (c *call) readBatchOptions(q map[string]string, req *batchRequest) error {
 
 // keyItem gives an item its idempotency key. It refuses an item whose path an earlier one has: if that one failed, a
 // repeat of the batch would store it over the later content. It returns overloaded if there is no memory for the path.
-func (b *batchBody) keyItem(it *model.BatchItem) error {
+func (b *batchBody) keyItem(it *model.BatchItem) (err error) {
 	const mapEntryBytes = 48
 	it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items)
 	if b.paths == nil {
 		b.paths = make(map[string]bool)
 	}
-	if b.paths[it.Path] {
+	if it.Err == nil && !b.paths[it.Path] {
+		b.paths[it.Path] = true
+		err = b.memory.take(int64(len(it.Path)) + mapEntryBytes)
+	} else if it.Err == nil {
 		it.Err = badItem("a batch with an Idempotency-Key may name a path only once; send this item in another batch")
-		return nil
 	}
-	b.paths[it.Path] = true
-	return b.memory.take(int64(len(it.Path)) + mapEntryBytes)
+	return err
 }
 
 // verified returns the body. One with a checksum is read to its end first, so that no damaged item is stored.
