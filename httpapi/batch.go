@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -147,9 +148,9 @@ type batchBody struct {
 	answer  *batchAnswer
 	in      *bufio.Reader
 	decoder batchDecoder
-	from    io.Reader       // that in reads
-	items   int             // decoded so far
-	paths   map[string]bool // of those, if the batch has an idempotency key
+	from    io.Reader                  // that in reads
+	items   int                        // decoded so far
+	paths   map[[sha256.Size]byte]bool // hashes of their paths, if the batch has an idempotency key
 }
 
 // open prepares the decoder.

@@ -1,7 +1,7 @@
 package httpapi
 
 import (
-	"strings"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,6 +19,8 @@ func TestKeyItem_CountsRefusedItemsButHoldsOnlyThePathsOfOthers(t *testing.T) {
 	require.NoError(t, b.keyItem(it))
 	require.NoError(t, it.Err)
 	require.Equal(t, "k1", it.IdempotencyKey, "a repeat with the first item mended would shift the keys")
-	err := b.keyItem(&model.BatchItem{Path: strings.Repeat("x", 2<<20)})
-	require.Equal(t, model.CodeOverloaded, model.CodeOf(err), "paths take memory without a limit")
+	for i := range 2 * maxKeyedPaths {
+		require.NoError(t, b.keyItem(&model.BatchItem{Path: fmt.Sprintf("/%01000d", i)}))
+	}
+	require.EqualValues(t, maxKeyedPaths*keyedPathBytes, pool.held.Load(), "the memory is counted, and bounded")
 }

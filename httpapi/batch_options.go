@@ -46,19 +46,22 @@ func (c *call) readBatchOptions(q map[string]string, req *batchRequest) error {
 	return nil
 }
 
+// A batch remembers as many paths as the cluster remembers keys. Each takes about keyedPathBytes of memory.
+const maxKeyedPaths, keyedPathBytes = 10_000, 64
+
 // keyItem gives an item its idempotency key. It refuses an item whose path an earlier one has: if that one failed, a
 // repeat of the batch would store it over the later content. It returns overloaded if there is no memory for the path.
 func (b *batchBody) keyItem(it *model.BatchItem) (err error) {
-	const mapEntryBytes = 48
 	it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items)
 	if b.paths == nil {
-		b.paths = make(map[string]bool)
+		b.paths = make(map[[sha256.Size]byte]bool)
 	}
-	if it.Err == nil && !b.paths[it.Path] {
-		b.paths[it.Path] = true
-		err = b.memory.take(int64(len(it.Path)) + mapEntryBytes)
-	} else if it.Err == nil {
+	switch hash := sha256.Sum256([]byte(it.Path)); {
+	case it.Err == nil && b.paths[hash]:
 		it.Err = badItem("a batch with an Idempotency-Key may name a path only once; send this item in another batch")
+	case it.Err == nil && len(b.paths) < maxKeyedPaths:
+		b.paths[hash] = true
+		err = b.memory.take(keyedPathBytes)
 	}
 	return err
 }

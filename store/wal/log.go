@@ -54,10 +54,11 @@ type Log struct {
 // segment is one open segment file.
 type segment struct {
 	header
-	file    vfs.File
-	size    int64 // of the intact content
-	durable int64 // how much of it is synced
-	padded  int64 // where its padding may end
+	file      vfs.File
+	size      int64 // of the intact content
+	durable   int64 // how much of it is synced
+	padded    int64 // where its padding may end
+	lastWrite int64 // offset of the newest append of this process, or 0
 }
 
 func (s *segment) path() string { return path.Join(files.LogDir, s.name()) }
@@ -164,7 +165,7 @@ func (w *Log) rotateFor(entries []Entry) error {
 // write encodes state and entries into frames and writes them in one go.
 func (w *Log) write(state *HardState, entries []Entry) error {
 	a, buf, rest := w.active(), w.buf[:0], entries
-	if err := files.SizeAtLeast(a.file, uint64(a.size)); err != nil { // truncated from outside
+	if err := a.checkEnd(); err != nil {
 		w.poisoned = err
 		return w.usable("append to log")
 	}
@@ -193,6 +194,7 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 		return files.Unavailable(err, "append to log", "%s cannot be written at byte %d", a.path(), a.size)
 	}
 	w.mu.Lock()
+	a.lastWrite = a.size
 	a.size += int64(len(buf))
 	w.mu.Unlock()
 	w.pad(a, len(buf))

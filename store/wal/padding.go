@@ -3,6 +3,7 @@ package wal
 import (
 	"bytes"
 	"errors"
+	"fmt"
 
 	"tiercel/store/internal/files"
 )
@@ -36,11 +37,22 @@ func (w *Log) finishActive() error {
 		return err
 	}
 	// Truncate would also extend a file that was cut from outside.
-	if w.poisoned = files.SizeAtLeast(a.file, uint64(a.size)); w.poisoned == nil {
+	if w.poisoned = a.checkEnd(); w.poisoned == nil {
 		w.poisoned = errors.Join(a.file.Truncate(a.size), a.file.Sync())
 	}
 	a.padded = 0
 	return w.usable("end log segment")
+}
+
+// checkEnd returns an error if the file has lost its newest frames: it was cut, or overwritten with an older copy.
+func (s *segment) checkEnd() error {
+	if s.padded >= s.size && s.lastWrite > 0 {
+		var head [frameHeader]byte
+		if _, err := s.file.ReadAt(head[:], s.lastWrite); err == nil && bytes.HasPrefix(padding, head[:]) {
+			return fmt.Errorf("%s was overwritten with an older copy while it was in use", s.path())
+		}
+	}
+	return files.SizeAtLeast(s.file, uint64(s.size))
 }
 
 // isPadding reports whether all of a segment after end is padding.

@@ -55,3 +55,16 @@ func TestPadding_SurvivesACrashAnywhere(t *testing.T) {
 		Recover: func(fsys *vfs.MemFS) { _, _, _ = Open(fsys, Options{}) },
 	}.Run(t)
 }
+
+func TestPadding_DoesNotHideThatAnOlderCopyWasPutBack(t *testing.T) {
+	w, _, err := Open(vfs.NewMemFS(1), Options{SegmentBytes: 1 << 20})
+	require.NoError(t, err)
+	require.NoError(t, w.Append(nil, logged(1, 500, 1), true))
+	require.NoError(t, w.Append(nil, logged(501, 501, 1), true))
+	file, older := w.active().file, make([]byte, w.active().padded)
+	require.NoError(t, vfs.ReadFull(file, older, 0))
+	require.NoError(t, w.Append(nil, logged(502, 502, 1), true))
+	_, err = file.WriteAt(older, 0)
+	require.NoError(t, err)
+	require.ErrorContains(t, w.Append(nil, logged(503, 503, 1), true), "older copy")
+}
