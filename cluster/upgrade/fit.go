@@ -14,7 +14,8 @@ import (
 //	2  copies depend on their source, masters leave out numbers, a wrong clock ends no licence
 //	3  old versions of files; links; multipart uploads end in one command, and expire; long paths of S3 objects
 //	4  events and history; idempotency keys of batches have their own limit
-const Newest = 4
+//	5  shared records, pins, lifecycle rules; a wrong clock changes no past moment
+const Newest = 5
 
 // Fit adapts a command to a cluster version. It returns the command itself, or a copy without newer optional fields. It
 // returns conflict if the command requires a newer version.
