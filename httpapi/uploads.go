@@ -24,7 +24,7 @@ const (
 	// uploadMark begins the names of these uploads. Those of S3 and of links have other names.
 	uploadMark = "up"
 	// metaTarget is the entry of a record that has the path of the file.
-	metaTarget = model.MetaHidden + "target"
+	metaTarget = model.MetaTarget
 	// metaSHA256 is the entry of a part that has its verified digest.
 	metaSHA256 = model.MetaHidden + "sha256"
 	// uploadsPerPage is small because the parts of each listed upload are summed up.

@@ -80,10 +80,13 @@ func (ContentState) EnumDescriptor() ([]byte, []int) {
 type List_Of int32
 
 const (
-	List_FILES    List_Of = 0
-	List_VERSIONS List_Of = 1 // all versions and delete markers, those of a path newest first
-	List_MOMENT   List_Of = 2 // the versions that were current at at_unix_us
-	List_RULES    List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
+	List_FILES     List_Of = 0
+	List_VERSIONS  List_Of = 1 // all versions and delete markers, those of a path newest first
+	List_MOMENT    List_Of = 2 // the versions that were current at at_unix_us
+	List_RULES     List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
+	List_LIFECYCLE List_Of = 4 // no files, but the lifecycle rules whose prefix begins with this one
+	List_EFFECT    List_Of = 5 // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
+	List_DUE_MOVES List_Of = 6 // of all tenants; tenant and prefix are not used
 )
 
 // Enum value maps for List_Of.
@@ -93,12 +96,18 @@ var (
 		1: "VERSIONS",
 		2: "MOMENT",
 		3: "RULES",
+		4: "LIFECYCLE",
+		5: "EFFECT",
+		6: "DUE_MOVES",
 	}
 	List_Of_value = map[string]int32{
-		"FILES":    0,
-		"VERSIONS": 1,
-		"MOMENT":   2,
-		"RULES":    3,
+		"FILES":     0,
+		"VERSIONS":  1,
+		"MOMENT":    2,
+		"RULES":     3,
+		"LIFECYCLE": 4,
+		"EFFECT":    5,
+		"DUE_MOVES": 6,
 	}
 )
 
@@ -547,6 +556,7 @@ type Put struct {
 	File           *FileAttributes        `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
 	Body           []byte                 `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
 	IdempotencyKey string                 `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	Shares         *SharedContent         `protobuf:"bytes,5,opt,name=shares,proto3" json:"shares,omitempty"` // instead of a body
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -607,6 +617,13 @@ func (x *Put) GetIdempotencyKey() string {
 		return x.IdempotencyKey
 	}
 	return ""
+}
+
+func (x *Put) GetShares() *SharedContent {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
 }
 
 type PutReply struct {
@@ -1470,6 +1487,7 @@ type EditVersions struct {
 	//
 	//	*EditVersions_Rule
 	//	*EditVersions_Version
+	//	*EditVersions_Lifecycle
 	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1537,6 +1555,15 @@ func (x *EditVersions) GetVersion() *ChangeVersion {
 	return nil
 }
 
+func (x *EditVersions) GetLifecycle() *SetLifecycle {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Lifecycle); ok {
+			return x.Lifecycle
+		}
+	}
+	return nil
+}
+
 type isEditVersions_Kind interface {
 	isEditVersions_Kind()
 }
@@ -1549,9 +1576,15 @@ type EditVersions_Version struct {
 	Version *ChangeVersion `protobuf:"bytes,3,opt,name=version,proto3,oneof"`
 }
 
+type EditVersions_Lifecycle struct {
+	Lifecycle *SetLifecycle `protobuf:"bytes,4,opt,name=lifecycle,proto3,oneof"`
+}
+
 func (*EditVersions_Rule) isEditVersions_Kind() {}
 
 func (*EditVersions_Version) isEditVersions_Kind() {}
+
+func (*EditVersions_Lifecycle) isEditVersions_Kind() {}
 
 // Answered by MutationReply.
 type EditLink struct {
@@ -2048,10 +2081,11 @@ type List struct {
 	Of        List_Of                `protobuf:"varint,7,opt,name=of,proto3,enum=tiercel.v1.List_Of" json:"of,omitempty"`
 	// The page begins with the versions of `after` whose id is lower, even inside of a group. 0: after the path, or after
 	// its group if it has one.
-	AfterVersion  uint64 `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	AtUnixUs      int64  `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
-	OnePath       bool   `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
-	DirectoryFile string `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
+	AfterVersion  uint64        `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
+	AtUnixUs      int64         `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
+	OnePath       bool          `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
+	DirectoryFile string        `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
+	Lifecycle     *SetLifecycle `protobuf:"bytes,12,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2163,6 +2197,13 @@ func (x *List) GetDirectoryFile() string {
 	return ""
 }
 
+func (x *List) GetLifecycle() *SetLifecycle {
+	if x != nil {
+		return x.Lifecycle
+	}
+	return nil
+}
+
 type ListReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2174,6 +2215,9 @@ type ListReply struct {
 	NextVersion   uint64                 `protobuf:"varint,7,opt,name=next_version,json=nextVersion,proto3" json:"next_version,omitempty"` // to pass as after_version
 	AtUnixUs      int64                  `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`        // of a MOMENT: to pass for further pages. Later writes never change what it shows
 	Rules         []*VersioningRow       `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
+	Lifecycle     []*LifecycleRule       `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
+	Effect        *LifecycleEffect       `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
+	Moves         []*DueMove             `protobuf:"bytes,12,rep,name=moves,proto3" json:"moves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2267,6 +2311,27 @@ func (x *ListReply) GetAtUnixUs() int64 {
 func (x *ListReply) GetRules() []*VersioningRow {
 	if x != nil {
 		return x.Rules
+	}
+	return nil
+}
+
+func (x *ListReply) GetLifecycle() []*LifecycleRule {
+	if x != nil {
+		return x.Lifecycle
+	}
+	return nil
+}
+
+func (x *ListReply) GetEffect() *LifecycleEffect {
+	if x != nil {
+		return x.Effect
+	}
+	return nil
+}
+
+func (x *ListReply) GetMoves() []*DueMove {
+	if x != nil {
+		return x.Moves
 	}
 	return nil
 }
@@ -2561,6 +2626,9 @@ type ClusterStatusReply struct {
 	License       *LicenseInfo           `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"`                                     // added by the edge, for display
 	ExpireAfterMs uint64                 `protobuf:"varint,61,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"` // pause before the master's next Expire; 0: none is needed
 	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that removed a file from its path
+	Expiry        *ExpiryRow             `protobuf:"bytes,62,opt,name=expiry,proto3" json:"expiry,omitempty"`
+	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"` // some file may be evicted
+	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`          // added by the gateway; empty without a master
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2754,6 +2822,27 @@ func (x *ClusterStatusReply) GetRemovedAt() uint64 {
 		return x.RemovedAt
 	}
 	return 0
+}
+
+func (x *ClusterStatusReply) GetExpiry() *ExpiryRow {
+	if x != nil {
+		return x.Expiry
+	}
+	return nil
+}
+
+func (x *ClusterStatusReply) GetEvictable() bool {
+	if x != nil {
+		return x.Evictable
+	}
+	return false
+}
+
+func (x *ClusterStatusReply) GetSpace() *SpaceReport {
+	if x != nil {
+		return x.Space
+	}
+	return nil
 }
 
 // Edge -> the history actor of its node.
@@ -3501,6 +3590,7 @@ type MasterReady struct {
 	Silent          []string               `protobuf:"bytes,12,rep,name=silent,proto3" json:"silent,omitempty"`
 	SilentWorkers   uint32                 `protobuf:"varint,13,opt,name=silent_workers,json=silentWorkers,proto3" json:"silent_workers,omitempty"` // overdue capacity reports: first 16, and the count
 	Incarnation     uint64                 `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                          // of the master: its address may be newer than what its row says
+	Space           *SpaceReport           `protobuf:"bytes,15,opt,name=space,proto3" json:"space,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3631,6 +3721,13 @@ func (x *MasterReady) GetIncarnation() uint64 {
 		return x.Incarnation
 	}
 	return 0
+}
+
+func (x *MasterReady) GetSpace() *SpaceReport {
+	if x != nil {
+		return x.Space
+	}
+	return nil
 }
 
 type Peer struct {
@@ -14170,7 +14267,8 @@ func (x *FindExtentsReply) GetNext() string {
 	return ""
 }
 
-// One extent and its owner: a version of a file, or an upload.
+// One extent and its owner: a version of a file, or an upload. If it was found by its reference rows, it has no version
+// and no upload, and a path only if a file has it inline.
 type NamedExtent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -14261,6 +14359,7 @@ type DescribeVolumes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Volumes       []uint64               `protobuf:"varint,2,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	Pin           *ReaderPin             `protobuf:"bytes,3,opt,name=pin,proto3" json:"pin,omitempty"` // made or renewed before the rows are read; its volumes are those above
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14309,6 +14408,171 @@ func (x *DescribeVolumes) GetVolumes() []uint64 {
 	return nil
 }
 
+func (x *DescribeVolumes) GetPin() *ReaderPin {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
+}
+
+// Edge -> gateway: ends a pin. There is no reply.
+type Unpin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Unpin) Reset() {
+	*x = Unpin{}
+	mi := &file_messages_actors_proto_msgTypes[185]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Unpin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Unpin) ProtoMessage() {}
+
+func (x *Unpin) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[185]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Unpin.ProtoReflect.Descriptor instead.
+func (*Unpin) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+}
+
+func (x *Unpin) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+// Compaction -> the gateway of every node: which of these volumes are pinned there?
+type ListPins struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Volumes       []uint64               `protobuf:"varint,2,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPins) Reset() {
+	*x = ListPins{}
+	mi := &file_messages_actors_proto_msgTypes[186]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPins) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPins) ProtoMessage() {}
+
+func (x *ListPins) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[186]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
+func (*ListPins) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+}
+
+func (x *ListPins) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListPins) GetVolumes() []uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+type ListPinsReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Pins          []*ReaderPin           `protobuf:"bytes,3,rep,name=pins,proto3" json:"pins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPinsReply) Reset() {
+	*x = ListPinsReply{}
+	mi := &file_messages_actors_proto_msgTypes[187]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPinsReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPinsReply) ProtoMessage() {}
+
+func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[187]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
+func (*ListPinsReply) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+}
+
+func (x *ListPinsReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListPinsReply) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ListPinsReply) GetPins() []*ReaderPin {
+	if x != nil {
+		return x.Pins
+	}
+	return nil
+}
+
 type DescribeVolumesReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -14322,7 +14586,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14334,7 +14598,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14347,7 +14611,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -14401,7 +14665,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14413,7 +14677,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14426,7 +14690,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -14478,7 +14742,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14490,7 +14754,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14503,7 +14767,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -14563,7 +14827,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14575,7 +14839,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14588,7 +14852,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -14656,7 +14920,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14668,7 +14932,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14681,7 +14945,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -14746,7 +15010,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14758,7 +15022,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14771,7 +15035,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -14821,7 +15085,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14833,7 +15097,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14846,7 +15110,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{191}
+	return file_messages_actors_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -14881,7 +15145,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14893,7 +15157,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14906,7 +15170,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{192}
+	return file_messages_actors_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -14935,7 +15199,7 @@ var File_messages_actors_proto protoreflect.FileDescriptor
 const file_messages_actors_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/actors.proto\x12\n" +
-	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x17messages/commands.proto\x1a\x14messages/watch.proto\"\x82\x01\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x17messages/commands.proto\x1a\x14messages/watch.proto\"\x82\x01\n" +
 	"\bEnvelope\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n" +
@@ -14971,12 +15235,13 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x0eretry_after_ms\x18\x04 \x01(\x03R\fretryAfterMs\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd1\x01\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\fR\x04body\x12'\n" +
-	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\"\xf6\x03\n" +
+	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x121\n" +
+	"\x06shares\x18\x05 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\"\xf6\x03\n" +
 	"\bPutReply\x12\x1b\n" +
 	"\tbody_held\x18\t \x01(\bR\bbodyHeld\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -15046,11 +15311,12 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xaa\x01\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xe4\x01\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12/\n" +
 	"\x04rule\x18\x02 \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\x04rule\x125\n" +
-	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversionB\x06\n" +
+	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversion\x128\n" +
+	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycleB\x06\n" +
 	"\x04kind\"f\n" +
 	"\bEditLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -15094,7 +15360,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\aextents\x18\x03 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
-	"\x04away\x18\x06 \x03(\tR\x04away\"\x8c\x03\n" +
+	"\x04away\x18\x06 \x03(\tR\x04away\"\xee\x03\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -15108,13 +15374,18 @@ const file_messages_actors_proto_rawDesc = "" +
 	"at_unix_us\x18\t \x01(\x03R\batUnixUs\x12\x19\n" +
 	"\bone_path\x18\v \x01(\bR\aonePath\x12%\n" +
 	"\x0edirectory_file\x18\n" +
-	" \x01(\tR\rdirectoryFile\"4\n" +
+	" \x01(\tR\rdirectoryFile\x126\n" +
+	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\"^\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
 	"\n" +
 	"\x06MOMENT\x10\x02\x12\t\n" +
-	"\x05RULES\x10\x03\"\xce\x02\n" +
+	"\x05RULES\x10\x03\x12\r\n" +
+	"\tLIFECYCLE\x10\x04\x12\n" +
+	"\n" +
+	"\x06EFFECT\x10\x05\x12\r\n" +
+	"\tDUE_MOVES\x10\x06\"\xe7\x03\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -15125,7 +15396,11 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\fnext_version\x18\a \x01(\x04R\vnextVersion\x12\x1c\n" +
 	"\n" +
 	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x12/\n" +
-	"\x05rules\x18\t \x03(\v2\x19.tiercel.v1.VersioningRowR\x05rules\"_\n" +
+	"\x05rules\x18\t \x03(\v2\x19.tiercel.v1.VersioningRowR\x05rules\x127\n" +
+	"\tlifecycle\x18\n" +
+	" \x03(\v2\x19.tiercel.v1.LifecycleRuleR\tlifecycle\x123\n" +
+	"\x06effect\x18\v \x01(\v2\x1b.tiercel.v1.LifecycleEffectR\x06effect\x12)\n" +
+	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\"_\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -15145,7 +15420,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\rClusterStatus\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
 	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\x12.\n" +
-	"\x06events\x18F \x01(\v2\x16.tiercel.v1.EventQueryR\x06events\"\x9d\a\n" +
+	"\x06events\x18F \x01(\v2\x16.tiercel.v1.EventQueryR\x06events\"\x99\b\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -15173,7 +15448,10 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\alicense\x187 \x01(\v2\x17.tiercel.v1.LicenseInfoR\alicense\x12&\n" +
 	"\x0fexpire_after_ms\x18= \x01(\x04R\rexpireAfterMs\x12\x1d\n" +
 	"\n" +
-	"removed_at\x18< \x01(\x04R\tremovedAtJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x13\x10\x14\"9\n" +
+	"removed_at\x18< \x01(\x04R\tremovedAt\x12-\n" +
+	"\x06expiry\x18> \x01(\v2\x15.tiercel.v1.ExpiryRowR\x06expiry\x12\x1c\n" +
+	"\tevictable\x18? \x01(\bR\tevictable\x12-\n" +
+	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05spaceJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x13\x10\x14\"9\n" +
 	"\vReadHistory\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\"q\n" +
 	"\x10ReadHistoryReply\x12*\n" +
@@ -15231,7 +15509,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\bproposal\x18\x01 \x01(\x04R\bproposal\x121\n" +
 	"\x06result\x18\x02 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x18\n" +
-	"\adropped\x18\x04 \x01(\bR\adropped\"\xe1\x03\n" +
+	"\adropped\x18\x04 \x01(\bR\adropped\"\x90\x04\n" +
 	"\vMasterReady\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
@@ -15248,7 +15526,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\froster_after\x18\v \x01(\x04R\vrosterAfter\x12\x16\n" +
 	"\x06silent\x18\f \x03(\tR\x06silent\x12%\n" +
 	"\x0esilent_workers\x18\r \x01(\rR\rsilentWorkers\x12 \n" +
-	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\"\x8e\x01\n" +
+	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\x12-\n" +
+	"\x05space\x18\x0f \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\"\x8e\x01\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12 \n" +
@@ -16207,10 +16486,20 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06upload\x18\x04 \x01(\x04R\x06upload\x12\x1a\n" +
 	"\bposition\x18\x05 \x01(\x04R\bposition\x12*\n" +
-	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\"W\n" +
+	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\"\x80\x01\n" +
 	"\x0fDescribeVolumes\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
-	"\avolumes\x18\x02 \x03(\x04R\avolumes\"\xce\x01\n" +
+	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12'\n" +
+	"\x03pin\x18\x03 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"\x17\n" +
+	"\x05Unpin\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"P\n" +
+	"\bListPins\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
+	"\avolumes\x18\x02 \x03(\x04R\avolumes\"z\n" +
+	"\rListPinsReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12)\n" +
+	"\x04pins\x18\x03 \x03(\v2\x15.tiercel.v1.ReaderPinR\x04pins\"\xce\x01\n" +
 	"\x14DescribeVolumesReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12/\n" +
@@ -16281,7 +16570,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 195)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -16470,368 +16759,392 @@ var file_messages_actors_proto_goTypes = []any{
 	(*FindExtentsReply)(nil),         // 184: tiercel.v1.FindExtentsReply
 	(*NamedExtent)(nil),              // 185: tiercel.v1.NamedExtent
 	(*DescribeVolumes)(nil),          // 186: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil),     // 187: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 188: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 189: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 190: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 191: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 192: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 193: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 194: tiercel.v1.InstallLicenseReply
-	nil,                              // 195: tiercel.v1.Error.DetailsEntry
-	nil,                              // 196: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 197: tiercel.v1.FileAttributes
-	(*CommandResult)(nil),            // 198: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 199: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 200: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 201: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 202: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 203: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 204: tiercel.v1.ChangeVersion
-	(*ChangeLink)(nil),               // 205: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 206: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 207: tiercel.v1.VersioningRow
-	(*LinkRef)(nil),                  // 208: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 209: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 210: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 211: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 212: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 213: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 214: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 215: tiercel.v1.Warning
-	(*EventPage)(nil),                // 216: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 217: tiercel.v1.JobRow
-	(*HistoryPoints)(nil),            // 218: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 219: tiercel.v1.Command
-	(*Settings)(nil),                 // 220: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 221: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 222: tiercel.v1.JobKind
-	(JobState)(0),                    // 223: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 224: tiercel.v1.TierRow
-	(*Election)(nil),                 // 225: tiercel.v1.Election
+	(*Unpin)(nil),                    // 187: tiercel.v1.Unpin
+	(*ListPins)(nil),                 // 188: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),            // 189: tiercel.v1.ListPinsReply
+	(*DescribeVolumesReply)(nil),     // 190: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 191: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 192: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 193: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 194: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 195: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 196: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 197: tiercel.v1.InstallLicenseReply
+	nil,                              // 198: tiercel.v1.Error.DetailsEntry
+	nil,                              // 199: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 200: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),            // 201: tiercel.v1.SharedContent
+	(*CommandResult)(nil),            // 202: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 203: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 204: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 205: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 206: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 207: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 208: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),             // 209: tiercel.v1.SetLifecycle
+	(*ChangeLink)(nil),               // 210: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 211: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 212: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 213: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 214: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 215: tiercel.v1.DueMove
+	(*LinkRef)(nil),                  // 216: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 217: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 218: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 219: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 220: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 221: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 222: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 223: tiercel.v1.Warning
+	(*EventPage)(nil),                // 224: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 225: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 226: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 227: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 228: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 229: tiercel.v1.Command
+	(*Settings)(nil),                 // 230: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 231: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 232: tiercel.v1.JobKind
+	(JobState)(0),                    // 233: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 234: tiercel.v1.TierRow
+	(*Election)(nil),                 // 235: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 236: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	195, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	198, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	197, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	4,   // 6: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
-	7,   // 7: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	198, // 8: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	199, // 9: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	200, // 10: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 11: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
-	8,   // 12: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	4,   // 13: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	7,   // 14: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
-	9,   // 15: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	4,   // 16: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	197, // 17: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,   // 18: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	7,   // 19: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	4,   // 20: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	4,   // 21: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	7,   // 22: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	4,   // 23: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	197, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,   // 25: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	4,   // 26: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	201, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	4,   // 28: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	4,   // 29: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	202, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	4,   // 31: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	203, // 32: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	204, // 33: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	4,   // 34: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	205, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	4,   // 36: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	7,   // 37: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	198, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	4,   // 39: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	4,   // 40: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	7,   // 41: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	199, // 42: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	200, // 43: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 44: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	4,   // 45: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	7,   // 46: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	206, // 47: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	200, // 48: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 49: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	1,   // 50: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	4,   // 51: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	7,   // 52: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	30,  // 53: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	207, // 54: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	199, // 55: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	4,   // 56: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	208, // 57: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	209, // 58: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	4,   // 59: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	7,   // 60: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	210, // 61: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	200, // 62: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 63: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	211, // 64: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	4,   // 65: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	7,   // 66: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	212, // 67: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	213, // 68: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	200, // 69: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	214, // 70: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	58,  // 71: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	215, // 72: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	216, // 73: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	217, // 74: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	37,  // 75: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	191, // 76: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	4,   // 77: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
-	4,   // 78: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	218, // 79: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
-	4,   // 80: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
-	39,  // 81: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	4,   // 82: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	41,  // 83: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	7,   // 84: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	4,   // 85: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	219, // 86: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	4,   // 87: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	45,  // 88: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	198, // 89: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	212, // 90: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	58,  // 91: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
-	47,  // 92: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	4,   // 93: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
-	49,  // 94: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 95: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	51,  // 96: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	7,   // 97: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	206, // 98: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	4,   // 99: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
-	49,  // 100: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 101: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
-	7,   // 102: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	4,   // 103: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 104: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	56,  // 105: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	58,  // 106: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	7,   // 107: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	57,  // 108: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	215, // 109: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	4,   // 110: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 111: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 112: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 113: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 114: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 115: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 116: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 117: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 118: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 119: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 120: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 121: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 122: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 123: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	7,   // 124: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 125: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 126: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 127: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 128: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 129: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 130: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 131: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 132: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	7,   // 133: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	220, // 134: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 135: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	206, // 136: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 137: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	7,   // 138: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 139: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	214, // 140: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 141: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 142: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	47,  // 143: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 144: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 145: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 146: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 147: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	221, // 148: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 149: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	58,  // 150: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	214, // 151: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	94,  // 152: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	94,  // 153: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 154: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 155: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	96,  // 156: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	47,  // 157: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	196, // 158: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	96,  // 159: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 160: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 161: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 162: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	101, // 163: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	214, // 164: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	58,  // 165: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	200, // 166: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 167: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 168: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 169: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	96,  // 170: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 171: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 172: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 173: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 174: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 175: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 176: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 177: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 178: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 179: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 180: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 181: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 182: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	117, // 183: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	112, // 184: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 185: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 186: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 187: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	222, // 188: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 189: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 190: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	117, // 191: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	217, // 192: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	112, // 193: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 194: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	223, // 195: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 196: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 197: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 198: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	121, // 199: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	57,  // 200: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 201: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 202: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 203: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	124, // 204: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	200, // 205: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 206: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	224, // 207: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 208: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	220, // 209: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 210: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 211: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	212, // 212: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 213: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 214: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 215: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	130, // 216: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	4,   // 217: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	4,   // 218: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 219: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	130, // 220: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 221: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 222: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 223: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	135, // 224: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 225: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 226: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 227: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	139, // 228: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 229: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 230: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	141, // 231: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	142, // 232: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 233: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 234: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 235: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	145, // 236: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	213, // 237: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 238: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 239: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 240: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	135, // 241: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 242: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	219, // 243: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 244: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 245: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 246: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 247: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 248: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	153, // 249: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	219, // 250: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	45,  // 251: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	219, // 252: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 253: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	225, // 254: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	47,  // 255: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 256: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 257: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 258: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 259: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 260: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 261: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 262: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 263: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 264: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 265: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	176, // 266: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 267: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 268: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 269: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 270: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	180, // 271: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 272: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 273: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 274: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 275: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	183, // 276: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	186, // 277: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	138, // 278: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	143, // 279: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	146, // 280: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	188, // 281: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 282: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 283: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	182, // 284: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 285: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 286: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 287: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 288: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	184, // 289: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	187, // 290: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	140, // 291: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	144, // 292: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	147, // 293: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	189, // 294: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 295: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 296: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 297: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 298: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	185, // 299: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	206, // 300: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 301: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 302: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 303: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	200, // 304: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 305: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 306: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 307: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	190, // 308: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 309: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	221, // 310: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	192, // 311: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	215, // 312: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 313: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 314: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 315: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	316, // [316:316] is the sub-list for method output_type
-	316, // [316:316] is the sub-list for method input_type
-	316, // [316:316] is the sub-list for extension type_name
-	316, // [316:316] is the sub-list for extension extendee
-	0,   // [0:316] is the sub-list for field type_name
+	200, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	201, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	4,   // 7: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
+	7,   // 8: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
+	202, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	203, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	204, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 12: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	8,   // 13: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
+	4,   // 14: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	7,   // 15: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	9,   // 16: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
+	4,   // 17: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	200, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 19: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	7,   // 20: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	4,   // 21: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	4,   // 22: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	7,   // 23: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	4,   // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	200, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,   // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	4,   // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	205, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	4,   // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	4,   // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	206, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	4,   // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	207, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	208, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	209, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	4,   // 36: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	210, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	4,   // 38: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	7,   // 39: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	202, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	4,   // 41: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	4,   // 42: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	7,   // 43: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	203, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	204, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 46: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	4,   // 47: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	7,   // 48: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	211, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	204, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 51: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 52: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	209, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	4,   // 54: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	7,   // 55: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	30,  // 56: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	212, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	213, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	214, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	215, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	203, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	4,   // 62: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	216, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	217, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	4,   // 65: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	7,   // 66: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	218, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	204, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 69: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	219, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	4,   // 71: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	7,   // 72: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	220, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	221, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	204, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	222, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	58,  // 77: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	223, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	224, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	225, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	37,  // 81: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	194, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	226, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	227, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	4,   // 85: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
+	4,   // 86: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
+	228, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	4,   // 88: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	39,  // 89: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
+	4,   // 90: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	41,  // 91: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	7,   // 92: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	4,   // 93: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	229, // 94: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	4,   // 95: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	45,  // 96: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	202, // 97: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	220, // 98: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	58,  // 99: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	47,  // 100: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
+	227, // 101: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	4,   // 102: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	49,  // 103: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 104: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	51,  // 105: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	7,   // 106: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	211, // 107: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	4,   // 108: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
+	49,  // 109: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 110: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
+	7,   // 111: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
+	4,   // 112: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 113: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	56,  // 114: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	58,  // 115: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	7,   // 116: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	57,  // 117: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	223, // 118: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	4,   // 119: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 120: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 121: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 122: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 123: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 124: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 125: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 126: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 127: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 128: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 129: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 130: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 131: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 132: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 133: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 134: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 135: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 136: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 137: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 138: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 139: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 140: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 141: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 142: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	230, // 143: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 144: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	211, // 145: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 146: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 147: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 148: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	222, // 149: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 150: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 151: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	47,  // 152: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 153: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 154: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 155: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 156: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	231, // 157: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 158: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	58,  // 159: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	222, // 160: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	94,  // 161: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	94,  // 162: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 163: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 164: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	96,  // 165: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	47,  // 166: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	199, // 167: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	96,  // 168: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 169: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 170: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 171: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	101, // 172: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	222, // 173: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	58,  // 174: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	204, // 175: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 176: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 177: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 178: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	96,  // 179: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 180: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 181: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 182: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 183: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 184: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 185: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 186: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 187: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 188: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 189: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 190: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 191: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	117, // 192: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	112, // 193: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 194: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 195: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 196: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	232, // 197: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 198: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 199: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	117, // 200: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	225, // 201: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	112, // 202: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 203: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	233, // 204: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 205: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 206: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 207: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	121, // 208: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	57,  // 209: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 210: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 211: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 212: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	124, // 213: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	204, // 214: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 215: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	234, // 216: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 217: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	230, // 218: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 219: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 220: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	220, // 221: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 222: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 223: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 224: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	130, // 225: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	4,   // 226: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	4,   // 227: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 228: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	130, // 229: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 230: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 231: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 232: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	135, // 233: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 234: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 235: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 236: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	139, // 237: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 238: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 239: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	141, // 240: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	142, // 241: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 242: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 243: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 244: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	145, // 245: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	221, // 246: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 247: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 248: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 249: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	135, // 250: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 251: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	229, // 252: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 253: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 254: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 255: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 256: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 257: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	153, // 258: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	229, // 259: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	45,  // 260: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	229, // 261: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 262: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	235, // 263: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	47,  // 264: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 265: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 266: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 267: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 268: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 269: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 270: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 271: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 272: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 273: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 274: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	176, // 275: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 276: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 277: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 278: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 279: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	180, // 280: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 281: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 282: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 283: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 284: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	183, // 285: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	186, // 286: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	138, // 287: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	143, // 288: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	146, // 289: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	191, // 290: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 291: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 292: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	182, // 293: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 294: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 295: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 296: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 297: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	184, // 298: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	190, // 299: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	140, // 300: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	144, // 301: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	147, // 302: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	192, // 303: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 304: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 305: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 306: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 307: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	185, // 308: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	211, // 309: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 310: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	236, // 311: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 312: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 313: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	236, // 314: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 315: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 316: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	204, // 317: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 318: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 319: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 320: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	193, // 321: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 322: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	231, // 323: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	195, // 324: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	223, // 325: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 326: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 327: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 328: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	329, // [329:329] is the sub-list for method output_type
+	329, // [329:329] is the sub-list for method input_type
+	329, // [329:329] is the sub-list for extension type_name
+	329, // [329:329] is the sub-list for extension extendee
+	0,   // [0:329] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -16839,14 +17152,17 @@ func file_messages_actors_proto_init() {
 	if File_messages_actors_proto != nil {
 		return
 	}
+	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
+	file_messages_space_proto_init()
 	file_messages_commands_proto_init()
 	file_messages_watch_proto_init()
 	file_messages_actors_proto_msgTypes[19].OneofWrappers = []any{
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
+		(*EditVersions_Lifecycle)(nil),
 	}
 	file_messages_actors_proto_msgTypes[178].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
@@ -16880,7 +17196,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   195,
+			NumMessages:   198,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

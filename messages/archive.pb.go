@@ -409,7 +409,8 @@ type PrepareBackupReply struct {
 	ClusterId  string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Generation uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Not 0: the snapshot makes progress, but is not complete; ask again. It is the index that the backup must include.
-	Pending       uint64 `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
+	Pending       uint64     `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
+	Pin           *BackupPin `protobuf:"bytes,8,opt,name=pin,proto3" json:"pin,omitempty"` // empty: no space is kept for this backup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -493,6 +494,118 @@ func (x *PrepareBackupReply) GetPending() uint64 {
 	return 0
 }
 
+func (x *PrepareBackupReply) GetPin() *BackupPin {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
+}
+
+// Edge -> gateway -> archive: ends the pin of a backup. not_found if there is none.
+type ReleaseBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseBackup) Reset() {
+	*x = ReleaseBackup{}
+	mi := &file_messages_archive_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseBackup) ProtoMessage() {}
+
+func (x *ReleaseBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_archive_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseBackup.ProtoReflect.Descriptor instead.
+func (*ReleaseBackup) Descriptor() ([]byte, []int) {
+	return file_messages_archive_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReleaseBackup) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ReleaseBackup) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+type ReleaseBackupReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseBackupReply) Reset() {
+	*x = ReleaseBackupReply{}
+	mi := &file_messages_archive_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseBackupReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseBackupReply) ProtoMessage() {}
+
+func (x *ReleaseBackupReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_archive_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseBackupReply.ProtoReflect.Descriptor instead.
+func (*ReleaseBackupReply) Descriptor() ([]byte, []int) {
+	return file_messages_archive_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ReleaseBackupReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ReleaseBackupReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
 // Edge -> gateway -> archive: how much of the catalog is outside of the log.
 type DescribeArchive struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -503,7 +616,7 @@ type DescribeArchive struct {
 
 func (x *DescribeArchive) Reset() {
 	*x = DescribeArchive{}
-	mi := &file_messages_archive_proto_msgTypes[7]
+	mi := &file_messages_archive_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +628,7 @@ func (x *DescribeArchive) String() string {
 func (*DescribeArchive) ProtoMessage() {}
 
 func (x *DescribeArchive) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_archive_proto_msgTypes[7]
+	mi := &file_messages_archive_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +641,7 @@ func (x *DescribeArchive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeArchive.ProtoReflect.Descriptor instead.
 func (*DescribeArchive) Descriptor() ([]byte, []int) {
-	return file_messages_archive_proto_rawDescGZIP(), []int{7}
+	return file_messages_archive_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DescribeArchive) GetHeader() *Header {
@@ -557,7 +670,7 @@ type DescribeArchiveReply struct {
 
 func (x *DescribeArchiveReply) Reset() {
 	*x = DescribeArchiveReply{}
-	mi := &file_messages_archive_proto_msgTypes[8]
+	mi := &file_messages_archive_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +682,7 @@ func (x *DescribeArchiveReply) String() string {
 func (*DescribeArchiveReply) ProtoMessage() {}
 
 func (x *DescribeArchiveReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_archive_proto_msgTypes[8]
+	mi := &file_messages_archive_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +695,7 @@ func (x *DescribeArchiveReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeArchiveReply.ProtoReflect.Descriptor instead.
 func (*DescribeArchiveReply) Descriptor() ([]byte, []int) {
-	return file_messages_archive_proto_rawDescGZIP(), []int{8}
+	return file_messages_archive_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DescribeArchiveReply) GetHeader() *Header {
@@ -680,7 +793,7 @@ type LostPart struct {
 
 func (x *LostPart) Reset() {
 	*x = LostPart{}
-	mi := &file_messages_archive_proto_msgTypes[9]
+	mi := &file_messages_archive_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +805,7 @@ func (x *LostPart) String() string {
 func (*LostPart) ProtoMessage() {}
 
 func (x *LostPart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_archive_proto_msgTypes[9]
+	mi := &file_messages_archive_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +818,7 @@ func (x *LostPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostPart.ProtoReflect.Descriptor instead.
 func (*LostPart) Descriptor() ([]byte, []int) {
-	return file_messages_archive_proto_rawDescGZIP(), []int{9}
+	return file_messages_archive_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LostPart) GetFrom() uint64 {
@@ -775,7 +888,7 @@ type LostFile struct {
 
 func (x *LostFile) Reset() {
 	*x = LostFile{}
-	mi := &file_messages_archive_proto_msgTypes[10]
+	mi := &file_messages_archive_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +900,7 @@ func (x *LostFile) String() string {
 func (*LostFile) ProtoMessage() {}
 
 func (x *LostFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_archive_proto_msgTypes[10]
+	mi := &file_messages_archive_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +913,7 @@ func (x *LostFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostFile.ProtoReflect.Descriptor instead.
 func (*LostFile) Descriptor() ([]byte, []int) {
-	return file_messages_archive_proto_rawDescGZIP(), []int{10}
+	return file_messages_archive_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LostFile) GetTenant() string {
@@ -829,7 +942,7 @@ var File_messages_archive_proto protoreflect.FileDescriptor
 const file_messages_archive_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/archive.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x15messages/actors.proto\x1a\x13messages/rows.proto\"\xa3\x01\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\x1a\x15messages/actors.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\xa3\x01\n" +
 	"\x0eJournalSegment\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1e\n" +
@@ -859,7 +972,7 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\rPrepareBackup\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05polls\x18\x02 \x01(\bR\x05polls\x12\x18\n" +
-	"\apending\x18\x03 \x01(\x04R\apending:\"\x92\xf4\x18\x1e\b\x04\x12\x12PrepareBackupReply\x1a\x06backup\"\xec\x01\n" +
+	"\apending\x18\x03 \x01(\x04R\apending:\"\x92\xf4\x18\x1e\b\x04\x12\x12PrepareBackupReply\x1a\x06backup\"\x95\x02\n" +
 	"\x12PrepareBackupReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x14\n" +
@@ -870,7 +983,14 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
 	"generation\x12\x18\n" +
-	"\apending\x18\a \x01(\x04R\apending\"s\n" +
+	"\apending\x18\a \x01(\x04R\apending\x12'\n" +
+	"\x03pin\x18\b \x01(\v2\x15.tiercel.v1.BackupPinR\x03pin\"y\n" +
+	"\rReleaseBackup\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id:,\x92\xf4\x18(\b\x04\x12\x12ReleaseBackupReply\x1a\x10release a backup\"i\n" +
+	"\x12ReleaseBackupReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"s\n" +
 	"\x0fDescribeArchive\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:4\x92\xf4\x180\b\x04\x12\x14DescribeArchiveReply\x1a\x14describe the archive(\x01\"\xa9\x03\n" +
 	"\x14DescribeArchiveReply\x12*\n" +
@@ -913,7 +1033,7 @@ func file_messages_archive_proto_rawDescGZIP() []byte {
 	return file_messages_archive_proto_rawDescData
 }
 
-var file_messages_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_messages_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_messages_archive_proto_goTypes = []any{
 	(*JournalSegment)(nil),       // 0: tiercel.v1.JournalSegment
 	(*ReadLog)(nil),              // 1: tiercel.v1.ReadLog
@@ -922,40 +1042,47 @@ var file_messages_archive_proto_goTypes = []any{
 	(*JournalCovers)(nil),        // 4: tiercel.v1.JournalCovers
 	(*PrepareBackup)(nil),        // 5: tiercel.v1.PrepareBackup
 	(*PrepareBackupReply)(nil),   // 6: tiercel.v1.PrepareBackupReply
-	(*DescribeArchive)(nil),      // 7: tiercel.v1.DescribeArchive
-	(*DescribeArchiveReply)(nil), // 8: tiercel.v1.DescribeArchiveReply
-	(*LostPart)(nil),             // 9: tiercel.v1.LostPart
-	(*LostFile)(nil),             // 10: tiercel.v1.LostFile
-	(*LogEntry)(nil),             // 11: tiercel.v1.LogEntry
-	(*Header)(nil),               // 12: tiercel.v1.Header
-	(*Error)(nil),                // 13: tiercel.v1.Error
-	(*ClusterRow)(nil),           // 14: tiercel.v1.ClusterRow
-	(*NamedTenant)(nil),          // 15: tiercel.v1.NamedTenant
-	(*FileRow)(nil),              // 16: tiercel.v1.FileRow
+	(*ReleaseBackup)(nil),        // 7: tiercel.v1.ReleaseBackup
+	(*ReleaseBackupReply)(nil),   // 8: tiercel.v1.ReleaseBackupReply
+	(*DescribeArchive)(nil),      // 9: tiercel.v1.DescribeArchive
+	(*DescribeArchiveReply)(nil), // 10: tiercel.v1.DescribeArchiveReply
+	(*LostPart)(nil),             // 11: tiercel.v1.LostPart
+	(*LostFile)(nil),             // 12: tiercel.v1.LostFile
+	(*LogEntry)(nil),             // 13: tiercel.v1.LogEntry
+	(*Header)(nil),               // 14: tiercel.v1.Header
+	(*Error)(nil),                // 15: tiercel.v1.Error
+	(*BackupPin)(nil),            // 16: tiercel.v1.BackupPin
+	(*ClusterRow)(nil),           // 17: tiercel.v1.ClusterRow
+	(*NamedTenant)(nil),          // 18: tiercel.v1.NamedTenant
+	(*FileRow)(nil),              // 19: tiercel.v1.FileRow
 }
 var file_messages_archive_proto_depIdxs = []int32{
-	11, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
-	12, // 1: tiercel.v1.ReadLog.header:type_name -> tiercel.v1.Header
-	12, // 2: tiercel.v1.ReadLogReply.header:type_name -> tiercel.v1.Header
-	13, // 3: tiercel.v1.ReadLogReply.error:type_name -> tiercel.v1.Error
-	11, // 4: tiercel.v1.ReadLogReply.entries:type_name -> tiercel.v1.LogEntry
-	12, // 5: tiercel.v1.WantSnapshot.header:type_name -> tiercel.v1.Header
-	12, // 6: tiercel.v1.PrepareBackup.header:type_name -> tiercel.v1.Header
-	12, // 7: tiercel.v1.PrepareBackupReply.header:type_name -> tiercel.v1.Header
-	13, // 8: tiercel.v1.PrepareBackupReply.error:type_name -> tiercel.v1.Error
-	12, // 9: tiercel.v1.DescribeArchive.header:type_name -> tiercel.v1.Header
-	12, // 10: tiercel.v1.DescribeArchiveReply.header:type_name -> tiercel.v1.Header
-	13, // 11: tiercel.v1.DescribeArchiveReply.error:type_name -> tiercel.v1.Error
-	14, // 12: tiercel.v1.LostPart.cluster:type_name -> tiercel.v1.ClusterRow
-	10, // 13: tiercel.v1.LostPart.away:type_name -> tiercel.v1.LostFile
-	10, // 14: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
-	15, // 15: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
-	16, // 16: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	13, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
+	14, // 1: tiercel.v1.ReadLog.header:type_name -> tiercel.v1.Header
+	14, // 2: tiercel.v1.ReadLogReply.header:type_name -> tiercel.v1.Header
+	15, // 3: tiercel.v1.ReadLogReply.error:type_name -> tiercel.v1.Error
+	13, // 4: tiercel.v1.ReadLogReply.entries:type_name -> tiercel.v1.LogEntry
+	14, // 5: tiercel.v1.WantSnapshot.header:type_name -> tiercel.v1.Header
+	14, // 6: tiercel.v1.PrepareBackup.header:type_name -> tiercel.v1.Header
+	14, // 7: tiercel.v1.PrepareBackupReply.header:type_name -> tiercel.v1.Header
+	15, // 8: tiercel.v1.PrepareBackupReply.error:type_name -> tiercel.v1.Error
+	16, // 9: tiercel.v1.PrepareBackupReply.pin:type_name -> tiercel.v1.BackupPin
+	14, // 10: tiercel.v1.ReleaseBackup.header:type_name -> tiercel.v1.Header
+	14, // 11: tiercel.v1.ReleaseBackupReply.header:type_name -> tiercel.v1.Header
+	15, // 12: tiercel.v1.ReleaseBackupReply.error:type_name -> tiercel.v1.Error
+	14, // 13: tiercel.v1.DescribeArchive.header:type_name -> tiercel.v1.Header
+	14, // 14: tiercel.v1.DescribeArchiveReply.header:type_name -> tiercel.v1.Header
+	15, // 15: tiercel.v1.DescribeArchiveReply.error:type_name -> tiercel.v1.Error
+	17, // 16: tiercel.v1.LostPart.cluster:type_name -> tiercel.v1.ClusterRow
+	12, // 17: tiercel.v1.LostPart.away:type_name -> tiercel.v1.LostFile
+	12, // 18: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
+	18, // 19: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
+	19, // 20: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_messages_archive_proto_init() }
@@ -966,13 +1093,14 @@ func file_messages_archive_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_actors_proto_init()
 	file_messages_rows_proto_init()
+	file_messages_space_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_archive_proto_rawDesc), len(file_messages_archive_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

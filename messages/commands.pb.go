@@ -76,7 +76,7 @@ func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeVersion_Action.Descriptor instead.
 func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type Command struct {
@@ -91,6 +91,8 @@ type Command struct {
 	ProposedUnixMs int64  `protobuf:"varint,6,opt,name=proposed_unix_ms,json=proposedUnixMs,proto3" json:"proposed_unix_ms,omitempty"`
 	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"` // the client's, with PutFile and CommitUpload
 	Reserved       uint64 `protobuf:"varint,8,opt,name=reserved,proto3" json:"reserved,omitempty"`                                  // the write whose quota reservation this settles; never in the log
+	// The clock of ExpiryRow, as the master has it now; 0: not known.
+	RunningMs uint64 `protobuf:"varint,9,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*Command_Bootstrap
@@ -138,6 +140,10 @@ type Command struct {
 	//	*Command_ChangeVersion
 	//	*Command_Expire
 	//	*Command_ChangeLink
+	//	*Command_MoveRecord
+	//	*Command_SetLifecycle
+	//	*Command_Evict
+	//	*Command_SetPin
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -225,6 +231,13 @@ func (x *Command) GetIdempotencyKey() string {
 func (x *Command) GetReserved() uint64 {
 	if x != nil {
 		return x.Reserved
+	}
+	return 0
+}
+
+func (x *Command) GetRunningMs() uint64 {
+	if x != nil {
+		return x.RunningMs
 	}
 	return 0
 }
@@ -641,6 +654,42 @@ func (x *Command) GetChangeLink() *ChangeLink {
 	return nil
 }
 
+func (x *Command) GetMoveRecord() *MoveRecord {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_MoveRecord); ok {
+			return x.MoveRecord
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetLifecycle() *SetLifecycle {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetLifecycle); ok {
+			return x.SetLifecycle
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEvict() *Evict {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Evict); ok {
+			return x.Evict
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetPin() *SetPin {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetPin); ok {
+			return x.SetPin
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -825,6 +874,22 @@ type Command_ChangeLink struct {
 	ChangeLink *ChangeLink `protobuf:"bytes,74,opt,name=change_link,json=changeLink,proto3,oneof"`
 }
 
+type Command_MoveRecord struct {
+	MoveRecord *MoveRecord `protobuf:"bytes,75,opt,name=move_record,json=moveRecord,proto3,oneof"`
+}
+
+type Command_SetLifecycle struct {
+	SetLifecycle *SetLifecycle `protobuf:"bytes,76,opt,name=set_lifecycle,json=setLifecycle,proto3,oneof"`
+}
+
+type Command_Evict struct {
+	Evict *Evict `protobuf:"bytes,77,opt,name=evict,proto3,oneof"`
+}
+
+type Command_SetPin struct {
+	SetPin *SetPin `protobuf:"bytes,78,opt,name=set_pin,json=setPin,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -914,6 +979,14 @@ func (*Command_ChangeVersion) isCommand_Kind() {}
 func (*Command_Expire) isCommand_Kind() {}
 
 func (*Command_ChangeLink) isCommand_Kind() {}
+
+func (*Command_MoveRecord) isCommand_Kind() {}
+
+func (*Command_SetLifecycle) isCommand_Kind() {}
+
+func (*Command_Evict) isCommand_Kind() {}
+
+func (*Command_SetPin) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -1081,7 +1154,9 @@ type Conditions struct {
 	// The write has the content of the file that it replaces, in another tier. It leaves no old version.
 	SameContent bool `protobuf:"varint,6,opt,name=same_content,json=sameContent,proto3" json:"same_content,omitempty"`
 	// Of a delete in a versioned directory: it leaves a delete marker even if there is no file, as in S3.
-	MarkMissing   bool `protobuf:"varint,7,opt,name=mark_missing,json=markMissing,proto3" json:"mark_missing,omitempty"`
+	MarkMissing bool `protobuf:"varint,7,opt,name=mark_missing,json=markMissing,proto3" json:"mark_missing,omitempty"`
+	// Of a change of tier: a lifecycle rule must ask for it now.
+	ByRule        bool `protobuf:"varint,8,opt,name=by_rule,json=byRule,proto3" json:"by_rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1161,6 +1236,13 @@ func (x *Conditions) GetSameContent() bool {
 func (x *Conditions) GetMarkMissing() bool {
 	if x != nil {
 		return x.MarkMissing
+	}
+	return false
+}
+
+func (x *Conditions) GetByRule() bool {
+	if x != nil {
+		return x.ByRule
 	}
 	return false
 }
@@ -1291,9 +1373,11 @@ func (x *FileAttributes) GetLinkStamp() *LinkStamp {
 }
 
 type PutFile struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
-	Extents       []*Extent              `protobuf:"bytes,2,rep,name=extents,proto3" json:"extents,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	File    *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	Extents []*Extent              `protobuf:"bytes,2,rep,name=extents,proto3" json:"extents,omitempty"`
+	// Instead of extents: the file shares the records of this version, which must have its tenant, tier and content.
+	Shares        *SharedContent `protobuf:"bytes,3,opt,name=shares,proto3" json:"shares,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1342,6 +1426,65 @@ func (x *PutFile) GetExtents() []*Extent {
 	return nil
 }
 
+func (x *PutFile) GetShares() *SharedContent {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
+}
+
+type SharedContent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	VersionId     uint64                 `protobuf:"varint,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedContent) Reset() {
+	*x = SharedContent{}
+	mi := &file_messages_commands_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedContent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedContent) ProtoMessage() {}
+
+func (x *SharedContent) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedContent.ProtoReflect.Descriptor instead.
+func (*SharedContent) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SharedContent) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SharedContent) GetVersionId() uint64 {
+	if x != nil {
+		return x.VersionId
+	}
+	return 0
+}
+
 type CommitUpload struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -1353,7 +1496,7 @@ type CommitUpload struct {
 
 func (x *CommitUpload) Reset() {
 	*x = CommitUpload{}
-	mi := &file_messages_commands_proto_msgTypes[6]
+	mi := &file_messages_commands_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1508,7 @@ func (x *CommitUpload) String() string {
 func (*CommitUpload) ProtoMessage() {}
 
 func (x *CommitUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[6]
+	mi := &file_messages_commands_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1521,7 @@ func (x *CommitUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitUpload.ProtoReflect.Descriptor instead.
 func (*CommitUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{6}
+	return file_messages_commands_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CommitUpload) GetFile() *FileAttributes {
@@ -1413,7 +1556,7 @@ type DeleteFile struct {
 
 func (x *DeleteFile) Reset() {
 	*x = DeleteFile{}
-	mi := &file_messages_commands_proto_msgTypes[7]
+	mi := &file_messages_commands_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1568,7 @@ func (x *DeleteFile) String() string {
 func (*DeleteFile) ProtoMessage() {}
 
 func (x *DeleteFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[7]
+	mi := &file_messages_commands_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1581,7 @@ func (x *DeleteFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFile.ProtoReflect.Descriptor instead.
 func (*DeleteFile) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{7}
+	return file_messages_commands_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteFile) GetTenant() string {
@@ -1474,7 +1617,7 @@ type MoveFile struct {
 
 func (x *MoveFile) Reset() {
 	*x = MoveFile{}
-	mi := &file_messages_commands_proto_msgTypes[8]
+	mi := &file_messages_commands_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1629,7 @@ func (x *MoveFile) String() string {
 func (*MoveFile) ProtoMessage() {}
 
 func (x *MoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[8]
+	mi := &file_messages_commands_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1642,7 @@ func (x *MoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFile.ProtoReflect.Descriptor instead.
 func (*MoveFile) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{8}
+	return file_messages_commands_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MoveFile) GetTenant() string {
@@ -1544,7 +1687,7 @@ type ComposeFile struct {
 
 func (x *ComposeFile) Reset() {
 	*x = ComposeFile{}
-	mi := &file_messages_commands_proto_msgTypes[9]
+	mi := &file_messages_commands_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1699,7 @@ func (x *ComposeFile) String() string {
 func (*ComposeFile) ProtoMessage() {}
 
 func (x *ComposeFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[9]
+	mi := &file_messages_commands_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1712,7 @@ func (x *ComposeFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFile.ProtoReflect.Descriptor instead.
 func (*ComposeFile) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{9}
+	return file_messages_commands_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ComposeFile) GetFile() *FileAttributes {
@@ -1604,7 +1747,7 @@ type ComposePart struct {
 
 func (x *ComposePart) Reset() {
 	*x = ComposePart{}
-	mi := &file_messages_commands_proto_msgTypes[10]
+	mi := &file_messages_commands_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1759,7 @@ func (x *ComposePart) String() string {
 func (*ComposePart) ProtoMessage() {}
 
 func (x *ComposePart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[10]
+	mi := &file_messages_commands_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1772,7 @@ func (x *ComposePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposePart.ProtoReflect.Descriptor instead.
 func (*ComposePart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{10}
+	return file_messages_commands_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ComposePart) GetName() string {
@@ -1660,7 +1803,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1672,7 +1815,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1685,7 +1828,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{11}
+	return file_messages_commands_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SetVersioning) GetTenant() string {
@@ -1739,7 +1882,7 @@ type ChangeVersion struct {
 
 func (x *ChangeVersion) Reset() {
 	*x = ChangeVersion{}
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1894,7 @@ func (x *ChangeVersion) String() string {
 func (*ChangeVersion) ProtoMessage() {}
 
 func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1907,7 @@ func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion.ProtoReflect.Descriptor instead.
 func (*ChangeVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+	return file_messages_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeVersion) GetTenant() string {
@@ -1816,8 +1959,8 @@ func (x *ChangeVersion) GetSteps() []*ChangeVersion_Step {
 	return nil
 }
 
-// Advances the clock of ExpiryRow, and removes expired versions and uploads from the next page of rows. The result's
-// id is the number of rows that it removed.
+// Does a bounded part of the work that is due by the clock of ExpiryRow. The result's id is not 0 if more may be due.
+// Before version 5, elapsed_ms advances that clock.
 type Expire struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ElapsedMs     uint64                 `protobuf:"varint,1,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
@@ -1827,7 +1970,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +1982,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +1995,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Expire) GetElapsedMs() uint64 {
@@ -1860,6 +2003,61 @@ func (x *Expire) GetElapsedMs() uint64 {
 		return x.ElapsedMs
 	}
 	return 0
+}
+
+// Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
+// It reads a bounded number of rows. The result's id is the number of files, and its detail "next" is the `after` with
+// which to continue.
+type Evict struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Needs         []*Evict_Need          `protobuf:"bytes,1,rep,name=needs,proto3" json:"needs,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Evict) Reset() {
+	*x = Evict{}
+	mi := &file_messages_commands_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Evict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Evict) ProtoMessage() {}
+
+func (x *Evict) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Evict.ProtoReflect.Descriptor instead.
+func (*Evict) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Evict) GetNeeds() []*Evict_Need {
+	if x != nil {
+		return x.Needs
+	}
+	return nil
+}
+
+func (x *Evict) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
 }
 
 // Adds durable extents to an upload, in order. upload 0 opens one: id = log index.
@@ -1876,7 +2074,7 @@ type StageExtents struct {
 
 func (x *StageExtents) Reset() {
 	*x = StageExtents{}
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2086,7 @@ func (x *StageExtents) String() string {
 func (*StageExtents) ProtoMessage() {}
 
 func (x *StageExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2099,7 @@ func (x *StageExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageExtents.ProtoReflect.Descriptor instead.
 func (*StageExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StageExtents) GetUpload() uint64 {
@@ -1944,7 +2142,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2154,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2167,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AbortUpload) GetUpload() uint64 {
@@ -1997,7 +2195,7 @@ type CreateVolume struct {
 
 func (x *CreateVolume) Reset() {
 	*x = CreateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2207,7 @@ func (x *CreateVolume) String() string {
 func (*CreateVolume) ProtoMessage() {}
 
 func (x *CreateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2220,7 @@ func (x *CreateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolume.ProtoReflect.Descriptor instead.
 func (*CreateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CreateVolume) GetTier() uint32 {
@@ -2063,7 +2261,7 @@ type SealVolume struct {
 
 func (x *SealVolume) Reset() {
 	*x = SealVolume{}
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2273,7 @@ func (x *SealVolume) String() string {
 func (*SealVolume) ProtoMessage() {}
 
 func (x *SealVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2286,7 @@ func (x *SealVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealVolume.ProtoReflect.Descriptor instead.
 func (*SealVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SealVolume) GetVolume() uint64 {
@@ -2150,7 +2348,7 @@ type FencedCopy struct {
 
 func (x *FencedCopy) Reset() {
 	*x = FencedCopy{}
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2162,7 +2360,7 @@ func (x *FencedCopy) String() string {
 func (*FencedCopy) ProtoMessage() {}
 
 func (x *FencedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2175,7 +2373,7 @@ func (x *FencedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FencedCopy.ProtoReflect.Descriptor instead.
 func (*FencedCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FencedCopy) GetNode() string {
@@ -2205,7 +2403,7 @@ type ReopenVolume struct {
 
 func (x *ReopenVolume) Reset() {
 	*x = ReopenVolume{}
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2217,7 +2415,7 @@ func (x *ReopenVolume) String() string {
 func (*ReopenVolume) ProtoMessage() {}
 
 func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2230,7 +2428,7 @@ func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReopenVolume.ProtoReflect.Descriptor instead.
 func (*ReopenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{19}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReopenVolume) GetVolume() uint64 {
@@ -2267,7 +2465,7 @@ type RegisterWorker struct {
 
 func (x *RegisterWorker) Reset() {
 	*x = RegisterWorker{}
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2477,7 @@ func (x *RegisterWorker) String() string {
 func (*RegisterWorker) ProtoMessage() {}
 
 func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2490,7 @@ func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterWorker.ProtoReflect.Descriptor instead.
 func (*RegisterWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20}
+	return file_messages_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RegisterWorker) GetNode() string {
@@ -2323,7 +2521,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2533,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2546,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{21}
+	return file_messages_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -2401,7 +2599,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2413,7 +2611,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2426,7 +2624,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{22}
+	return file_messages_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -2477,7 +2675,7 @@ type RemoveWorker struct {
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2489,7 +2687,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2502,7 +2700,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{23}
+	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -2541,7 +2739,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2751,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2764,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{24}
+	return file_messages_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -2615,7 +2813,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +2825,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +2838,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{25}
+	return file_messages_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -2661,7 +2859,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +2871,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +2884,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{26}
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -2705,7 +2903,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2717,7 +2915,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2730,7 +2928,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{27}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -2754,7 +2952,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2964,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2977,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -2822,7 +3020,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2834,7 +3032,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2847,7 +3045,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -2875,7 +3073,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2887,7 +3085,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2900,7 +3098,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MemberRef) GetNode() string {
@@ -2936,7 +3134,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +3146,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3159,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -3028,7 +3226,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3040,7 +3238,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3053,7 +3251,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -3103,7 +3301,7 @@ type RetireVolume struct {
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3115,7 +3313,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3128,7 +3326,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -3152,7 +3350,61 @@ func (x *RetireVolume) GetCause() string {
 	return ""
 }
 
-// Records the new location of moved content: each old extent, which must lie in a retiring volume, becomes the new one.
+// Points the references to a record in a retiring volume at its new copy. Files keep their versions. The result's id is
+// not 0 if references are left, and the command must be repeated.
+type MoveRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          *Extent                `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            *Extent                `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveRecord) Reset() {
+	*x = MoveRecord{}
+	mi := &file_messages_commands_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveRecord) ProtoMessage() {}
+
+func (x *MoveRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveRecord.ProtoReflect.Descriptor instead.
+func (*MoveRecord) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *MoveRecord) GetFrom() *Extent {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *MoveRecord) GetTo() *Extent {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+// The MoveRecord of a catalog without reference rows: each old extent, in a retiring volume, becomes the new one.
 // Compare-and-set on (path, version, position, old extent); the version of the file stays.
 type MoveExtents struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3167,7 +3419,7 @@ type MoveExtents struct {
 
 func (x *MoveExtents) Reset() {
 	*x = MoveExtents{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3431,7 @@ func (x *MoveExtents) String() string {
 func (*MoveExtents) ProtoMessage() {}
 
 func (x *MoveExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3444,7 @@ func (x *MoveExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveExtents.ProtoReflect.Descriptor instead.
 func (*MoveExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MoveExtents) GetTenant() string {
@@ -3241,7 +3493,7 @@ type ExtentMove struct {
 
 func (x *ExtentMove) Reset() {
 	*x = ExtentMove{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3253,7 +3505,7 @@ func (x *ExtentMove) String() string {
 func (*ExtentMove) ProtoMessage() {}
 
 func (x *ExtentMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3266,7 +3518,7 @@ func (x *ExtentMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtentMove.ProtoReflect.Descriptor instead.
 func (*ExtentMove) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ExtentMove) GetPosition() uint64 {
@@ -3301,7 +3553,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3313,7 +3565,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3326,7 +3578,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -3360,7 +3612,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3372,7 +3624,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3385,7 +3637,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -3455,7 +3707,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +3719,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +3732,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -3559,7 +3811,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3571,7 +3823,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3584,7 +3836,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -3620,7 +3872,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3632,7 +3884,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3645,7 +3897,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -3682,7 +3934,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3694,7 +3946,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3707,7 +3959,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -3744,7 +3996,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +4008,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +4021,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -3808,7 +4060,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3820,7 +4072,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +4085,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -3885,7 +4137,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3897,7 +4149,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3910,7 +4162,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -3944,7 +4196,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +4208,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +4221,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -3991,7 +4243,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4003,7 +4255,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4016,7 +4268,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4043,7 +4295,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4055,7 +4307,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4068,7 +4320,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -4095,7 +4347,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4107,7 +4359,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4120,7 +4372,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -4168,7 +4420,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4432,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4445,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -4248,7 +4500,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4512,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4525,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -4335,7 +4587,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4347,7 +4599,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4360,7 +4612,7 @@ func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion_Step.ProtoReflect.Descriptor instead.
 func (*ChangeVersion_Step) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *ChangeVersion_Step) GetPath() string {
@@ -4377,12 +4629,64 @@ func (x *ChangeVersion_Step) GetVersionId() uint64 {
 	return 0
 }
 
+type Evict_Need struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Evict_Need) Reset() {
+	*x = Evict_Need{}
+	mi := &file_messages_commands_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Evict_Need) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Evict_Need) ProtoMessage() {}
+
+func (x *Evict_Need) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Evict_Need.ProtoReflect.Descriptor instead.
+func (*Evict_Need) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{15, 0}
+}
+
+func (x *Evict_Need) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Evict_Need) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 var File_messages_commands_proto protoreflect.FileDescriptor
 
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/watch.proto\"\xbe\x18\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xd5\x1a\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4391,7 +4695,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tlow_water\x18\x05 \x01(\x04R\blowWater\x12(\n" +
 	"\x10proposed_unix_ms\x18\x06 \x01(\x03R\x0eproposedUnixMs\x12'\n" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x1a\n" +
-	"\breserved\x18\b \x01(\x04R\breserved\x125\n" +
+	"\breserved\x18\b \x01(\x04R\breserved\x12'\n" +
+	"\n" +
+	"running_ms\x18\t \x01(\x04B\b\xc0\xf3\x18\x05\xc8\xf3\x18\x01R\trunningMs\x125\n" +
 	"\tbootstrap\x18\x14 \x01(\v2\x15.tiercel.v1.BootstrapH\x00R\tbootstrap\x12<\n" +
 	"\fopen_session\x18\x15 \x01(\v2\x17.tiercel.v1.OpenSessionH\x00R\vopenSession\x120\n" +
 	"\bput_file\x18\x16 \x01(\v2\x13.tiercel.v1.PutFileH\x00R\aputFile\x12?\n" +
@@ -4445,7 +4751,12 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionB\x04\xc0\xf3\x18\x03H\x00R\rchangeVersion\x122\n" +
 	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireB\x04\xc0\xf3\x18\x03H\x00R\x06expire\x12?\n" +
 	"\vchange_link\x18J \x01(\v2\x16.tiercel.v1.ChangeLinkB\x04\xc0\xf3\x18\x03H\x00R\n" +
-	"changeLinkB\x06\n" +
+	"changeLink\x12?\n" +
+	"\vmove_record\x18K \x01(\v2\x16.tiercel.v1.MoveRecordB\x04\xc0\xf3\x18\x05H\x00R\n" +
+	"moveRecord\x12E\n" +
+	"\rset_lifecycle\x18L \x01(\v2\x18.tiercel.v1.SetLifecycleB\x04\xc0\xf3\x18\x05H\x00R\fsetLifecycle\x12/\n" +
+	"\x05evict\x18M \x01(\v2\x11.tiercel.v1.EvictB\x04\xc0\xf3\x18\x05H\x00R\x05evict\x123\n" +
+	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinB\x04\xc0\xf3\x18\x05H\x00R\x06setPinB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -4459,7 +4770,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\alicense\x187 \x01(\v2\x16.tiercel.v1.SetLicenseR\alicense\"C\n" +
 	"\vOpenSession\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\x9a\x02\n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xb9\x02\n" +
 	"\n" +
 	"Conditions\x12$\n" +
 	"\x0emust_not_exist\x18\x01 \x01(\bR\fmustNotExist\x12\x1a\n" +
@@ -4469,7 +4780,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06source\x18\x04 \x01(\tB\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x06source\x12/\n" +
 	"\x0esource_version\x18\x05 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rsourceVersion\x12+\n" +
 	"\fsame_content\x18\x06 \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vsameContent\x12+\n" +
-	"\fmark_missing\x18\a \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vmarkMissing\"\xda\x03\n" +
+	"\fmark_missing\x18\a \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vmarkMissing\x12\x1d\n" +
+	"\aby_rule\x18\b \x01(\bB\x04\xc0\xf3\x18\x05R\x06byRule\"\xda\x03\n" +
 	"\x0eFileAttributes\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4490,10 +4802,15 @@ const file_messages_commands_proto_rawDesc = "" +
 	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\x03R\tlinkStamp\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x01\n" +
 	"\aPutFile\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12,\n" +
-	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"p\n" +
+	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x127\n" +
+	"\x06shares\x18\x03 \x01(\v2\x19.tiercel.v1.SharedContentB\x04\xc0\xf3\x18\x05R\x06shares\"B\n" +
+	"\rSharedContent\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x02 \x01(\x04R\tversionId\"p\n" +
 	"\fCommitUpload\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\x04R\x06upload\x12\x18\n" +
@@ -4546,7 +4863,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tROLL_BACK\x10\x04\"'\n" +
 	"\x06Expire\x12\x1d\n" +
 	"\n" +
-	"elapsed_ms\x18\x01 \x01(\x04R\telapsedMs\"\x82\x01\n" +
+	"elapsed_ms\x18\x01 \x01(\x04R\telapsedMs\"}\n" +
+	"\x05Evict\x12,\n" +
+	"\x05needs\x18\x01 \x03(\v2\x16.tiercel.v1.Evict.NeedR\x05needs\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x1a0\n" +
+	"\x04Need\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x82\x01\n" +
 	"\fStageExtents\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
@@ -4657,7 +4980,11 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x99\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"X\n" +
+	"\n" +
+	"MoveRecord\x12&\n" +
+	"\x04from\x18\x01 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12\"\n" +
+	"\x02to\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x02to\"\x99\x01\n" +
 	"\vMoveExtents\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
@@ -4782,7 +5109,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
 	(*Command)(nil),            // 1: tiercel.v1.Command
@@ -4791,153 +5118,167 @@ var file_messages_commands_proto_goTypes = []any{
 	(*Conditions)(nil),         // 4: tiercel.v1.Conditions
 	(*FileAttributes)(nil),     // 5: tiercel.v1.FileAttributes
 	(*PutFile)(nil),            // 6: tiercel.v1.PutFile
-	(*CommitUpload)(nil),       // 7: tiercel.v1.CommitUpload
-	(*DeleteFile)(nil),         // 8: tiercel.v1.DeleteFile
-	(*MoveFile)(nil),           // 9: tiercel.v1.MoveFile
-	(*ComposeFile)(nil),        // 10: tiercel.v1.ComposeFile
-	(*ComposePart)(nil),        // 11: tiercel.v1.ComposePart
-	(*SetVersioning)(nil),      // 12: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),      // 13: tiercel.v1.ChangeVersion
-	(*Expire)(nil),             // 14: tiercel.v1.Expire
-	(*StageExtents)(nil),       // 15: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),        // 16: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),       // 17: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),         // 18: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),         // 19: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),       // 20: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),     // 21: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),      // 22: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil),  // 23: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),       // 24: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),       // 25: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),         // 26: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),       // 27: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),      // 28: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),    // 29: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),     // 30: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),          // 31: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),      // 32: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),        // 33: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),       // 34: tiercel.v1.RetireVolume
-	(*MoveExtents)(nil),        // 35: tiercel.v1.MoveExtents
-	(*ExtentMove)(nil),         // 36: tiercel.v1.ExtentMove
-	(*DropVolume)(nil),         // 37: tiercel.v1.DropVolume
-	(*CreateJob)(nil),          // 38: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),          // 39: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),     // 40: tiercel.v1.ChangeJobState
-	(*SetDraining)(nil),        // 41: tiercel.v1.SetDraining
-	(*SetSettings)(nil),        // 42: tiercel.v1.SetSettings
-	(*SetTier)(nil),            // 43: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),     // 44: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),         // 45: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),    // 46: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),           // 47: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),        // 48: tiercel.v1.RemoveQuota
-	(*RecoverCatalog)(nil),     // 49: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),          // 50: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),        // 51: tiercel.v1.AdoptVolume
-	nil,                        // 52: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil), // 53: tiercel.v1.ChangeVersion.Step
-	(*ChangeLink)(nil),         // 54: tiercel.v1.ChangeLink
-	(*TierRow)(nil),            // 55: tiercel.v1.TierRow
-	(*Settings)(nil),           // 56: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 57: tiercel.v1.LinkStamp
-	(*Extent)(nil),             // 58: tiercel.v1.Extent
-	(VersioningState)(0),       // 59: tiercel.v1.VersioningState
-	(*WorkerRow)(nil),          // 60: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 61: tiercel.v1.Election
-	(WorkerState)(0),           // 62: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 63: tiercel.v1.StormBrake
-	(JobKind)(0),               // 64: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 65: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 66: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 67: tiercel.v1.LicenseRow
+	(*SharedContent)(nil),      // 7: tiercel.v1.SharedContent
+	(*CommitUpload)(nil),       // 8: tiercel.v1.CommitUpload
+	(*DeleteFile)(nil),         // 9: tiercel.v1.DeleteFile
+	(*MoveFile)(nil),           // 10: tiercel.v1.MoveFile
+	(*ComposeFile)(nil),        // 11: tiercel.v1.ComposeFile
+	(*ComposePart)(nil),        // 12: tiercel.v1.ComposePart
+	(*SetVersioning)(nil),      // 13: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),      // 14: tiercel.v1.ChangeVersion
+	(*Expire)(nil),             // 15: tiercel.v1.Expire
+	(*Evict)(nil),              // 16: tiercel.v1.Evict
+	(*StageExtents)(nil),       // 17: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),        // 18: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),       // 19: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),         // 20: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),         // 21: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),       // 22: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),     // 23: tiercel.v1.RegisterWorker
+	(*MasterStarted)(nil),      // 24: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),  // 25: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),       // 26: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),       // 27: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),         // 28: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),       // 29: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),      // 30: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),    // 31: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),     // 32: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),          // 33: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),      // 34: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),        // 35: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),       // 36: tiercel.v1.RetireVolume
+	(*MoveRecord)(nil),         // 37: tiercel.v1.MoveRecord
+	(*MoveExtents)(nil),        // 38: tiercel.v1.MoveExtents
+	(*ExtentMove)(nil),         // 39: tiercel.v1.ExtentMove
+	(*DropVolume)(nil),         // 40: tiercel.v1.DropVolume
+	(*CreateJob)(nil),          // 41: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),          // 42: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),     // 43: tiercel.v1.ChangeJobState
+	(*SetDraining)(nil),        // 44: tiercel.v1.SetDraining
+	(*SetSettings)(nil),        // 45: tiercel.v1.SetSettings
+	(*SetTier)(nil),            // 46: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),     // 47: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),         // 48: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),    // 49: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),           // 50: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),        // 51: tiercel.v1.RemoveQuota
+	(*RecoverCatalog)(nil),     // 52: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),          // 53: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),        // 54: tiercel.v1.AdoptVolume
+	nil,                        // 55: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil), // 56: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),         // 57: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),         // 58: tiercel.v1.ChangeLink
+	(*SetLifecycle)(nil),       // 59: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),             // 60: tiercel.v1.SetPin
+	(*TierRow)(nil),            // 61: tiercel.v1.TierRow
+	(*Settings)(nil),           // 62: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 63: tiercel.v1.LinkStamp
+	(*Extent)(nil),             // 64: tiercel.v1.Extent
+	(VersioningState)(0),       // 65: tiercel.v1.VersioningState
+	(*WorkerRow)(nil),          // 66: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 67: tiercel.v1.Election
+	(WorkerState)(0),           // 68: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 69: tiercel.v1.StormBrake
+	(JobKind)(0),               // 70: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 71: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 72: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 73: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
 	3,  // 1: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
 	6,  // 2: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
-	7,  // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
-	8,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
-	9,  // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	15, // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	16, // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	17, // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	18, // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	20, // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	21, // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	22, // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	30, // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	23, // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	24, // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	25, // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	28, // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	29, // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	32, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	33, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	34, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	35, // 22: tiercel.v1.Command.move_extents:type_name -> tiercel.v1.MoveExtents
-	37, // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	38, // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	39, // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	40, // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	41, // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	42, // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	43, // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	44, // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	45, // 31: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	46, // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	47, // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	48, // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	49, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	50, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	51, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	26, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	27, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	10, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	12, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	13, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	14, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	54, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	55, // 45: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	56, // 46: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	45, // 47: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	52, // 48: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 49: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	57, // 50: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	5,  // 51: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	58, // 52: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	5,  // 53: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 54: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 55: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	11, // 56: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	59, // 57: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	0,  // 58: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	53, // 59: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	58, // 60: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	19, // 61: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	60, // 62: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	61, // 63: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	62, // 64: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	62, // 65: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	63, // 66: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	31, // 67: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	31, // 68: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	36, // 69: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	58, // 70: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	58, // 71: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	64, // 72: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	65, // 73: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	66, // 74: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	56, // 75: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	55, // 76: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	67, // 77: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	31, // 78: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	79, // [79:79] is the sub-list for method output_type
-	79, // [79:79] is the sub-list for method input_type
-	79, // [79:79] is the sub-list for extension type_name
-	79, // [79:79] is the sub-list for extension extendee
-	0,  // [0:79] is the sub-list for field type_name
+	8,  // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
+	9,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
+	10, // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
+	17, // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	18, // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	19, // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	20, // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	22, // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	23, // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	24, // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	32, // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	25, // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	26, // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	27, // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	30, // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	31, // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	34, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	35, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	36, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	38, // 22: tiercel.v1.Command.move_extents:type_name -> tiercel.v1.MoveExtents
+	40, // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	41, // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	42, // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	43, // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	44, // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	45, // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	46, // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	47, // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	48, // 31: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	49, // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	50, // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	51, // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	52, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	53, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	54, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	28, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	29, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	11, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	13, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	14, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	15, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	58, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	37, // 45: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	59, // 46: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	16, // 47: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	60, // 48: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	61, // 49: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	62, // 50: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	48, // 51: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	55, // 52: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 53: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	63, // 54: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	5,  // 55: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	64, // 56: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 57: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 58: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 59: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 60: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 61: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	65, // 62: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	0,  // 63: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	56, // 64: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	57, // 65: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	64, // 66: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 67: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	66, // 68: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	67, // 69: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	68, // 70: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	68, // 71: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	69, // 72: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 73: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 74: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	64, // 75: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	64, // 76: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	39, // 77: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	64, // 78: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	64, // 79: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	70, // 80: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	71, // 81: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	72, // 82: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	62, // 83: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	61, // 84: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	73, // 85: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 86: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	87, // [87:87] is the sub-list for method output_type
+	87, // [87:87] is the sub-list for method input_type
+	87, // [87:87] is the sub-list for extension type_name
+	87, // [87:87] is the sub-list for extension extendee
+	0,  // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -4945,9 +5286,11 @@ func file_messages_commands_proto_init() {
 	if File_messages_commands_proto != nil {
 		return
 	}
+	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
+	file_messages_space_proto_init()
 	file_messages_watch_proto_init()
 	file_messages_commands_proto_msgTypes[0].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
@@ -4995,6 +5338,10 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeVersion)(nil),
 		(*Command_Expire)(nil),
 		(*Command_ChangeLink)(nil),
+		(*Command_MoveRecord)(nil),
+		(*Command_SetLifecycle)(nil),
+		(*Command_Evict)(nil),
+		(*Command_SetPin)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5002,7 +5349,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   53,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -408,9 +408,11 @@ type FileRow struct {
 	DeleteMarker    bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // stands for a deletion and has no content
 	// When it became the current version, and when it was replaced, on its tenant's VersionClock. 0: before versioning
 	// began, and not yet.
-	StoredStamp   uint64     `protobuf:"varint,15,opt,name=stored_stamp,json=storedStamp,proto3" json:"stored_stamp,omitempty"`
-	ReplacedStamp uint64     `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
-	AgesFromMs    uint64     `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`     // on the clock of ExpiryRow; of old versions and of the files of multipart uploads
+	StoredStamp   uint64 `protobuf:"varint,15,opt,name=stored_stamp,json=storedStamp,proto3" json:"stored_stamp,omitempty"`
+	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
+	// On the clock of ExpiryRow: when it was stored at its path, or of an old version when it was replaced. 0: before
+	// cluster version 5.
+	AgesFromMs    uint64     `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
 	LinkStamp     *LinkStamp `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`           // empty: no link has seen this version
 	ChargedBytes  uint64     `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
 	unknownFields protoimpl.UnknownFields
@@ -897,12 +899,13 @@ type VolumeRow struct {
 	CommittedEnd    uint64                 `protobuf:"varint,7,opt,name=committed_end,json=committedEnd,proto3" json:"committed_end,omitempty"`          // grows in apply
 	SealedEnd       uint64                 `protobuf:"varint,8,opt,name=sealed_end,json=sealedEnd,proto3" json:"sealed_end,omitempty"`
 	Digest          []byte                 `protobuf:"bytes,9,opt,name=digest,proto3" json:"digest,omitempty"`                          // of the whole file up to sealed_end
-	LiveBytes       int64                  `protobuf:"varint,10,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"` // records that a file or an upload still names
+	LiveBytes       int64                  `protobuf:"varint,10,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"` // of the records that are referred to, each once (before version 5: once per reference)
 	Lost            []*LostRange           `protobuf:"bytes,11,rep,name=lost,proto3" json:"lost,omitempty"`
 	Decision        string                 `protobuf:"bytes,12,opt,name=decision,proto3" json:"decision,omitempty"`                     // why these members
 	CreatedAt       uint64                 `protobuf:"varint,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // log index
 	RetiredAt       uint64                 `protobuf:"varint,14,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"` // log index of RetireVolume; 0: it was not
 	SealedUnixMs    int64                  `protobuf:"varint,15,opt,name=sealed_unix_ms,json=sealedUnixMs,proto3" json:"sealed_unix_ms,omitempty"`
+	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"` // log index at which live_bytes fell to 0; 0 while it is above
 	// Of a volume made while the licence had no replication for its tier; 0: as many as the tier wants.
 	LicensedCopies uint32 `protobuf:"varint,55,opt,name=licensed_copies,json=licensedCopies,proto3" json:"licensed_copies,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -1040,6 +1043,13 @@ func (x *VolumeRow) GetRetiredAt() uint64 {
 func (x *VolumeRow) GetSealedUnixMs() int64 {
 	if x != nil {
 		return x.SealedUnixMs
+	}
+	return 0
+}
+
+func (x *VolumeRow) GetEmptiedAt() uint64 {
+	if x != nil {
+		return x.EmptiedAt
 	}
 	return 0
 }
@@ -1217,11 +1227,13 @@ func (x *VersionClock) GetEditedAt() uint64 {
 // versioning row: p/<tenant>\0<prefix>. The rule with the longest prefix applies to a path.
 // null row: n/<tenant>\0<path> -> id of the path's old version that is not `versioned`, 16 hex
 type VersioningRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // a directory, with "/" at its end
-	State         VersioningState        `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
-	KeepSeconds   uint64                 `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`       // how long a replaced version is kept; 0: for ever
-	CompleteStamp uint64                 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // a directory, with "/" at its end
+	State  VersioningState        `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
+	// How long a replaced version is kept; 0: for ever. From version 5 on it is stored in a LifecycleRule, and only
+	// listings fill it in.
+	KeepSeconds   uint64 `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
+	CompleteStamp uint64 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1331,14 +1343,22 @@ func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
 
 // expiry row: x. Its clock counts the time for which masters have run, so a wrong date expires nothing.
 type ExpiryRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RunningMs     uint64                 `protobuf:"varint,1,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	StepMs        uint64                 `protobuf:"varint,2,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"` // the master logs an Expire this often; 0: nothing can expire
-	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`                // key at which the round continues; empty: the next Expire starts one
-	Uploads       bool                   `protobuf:"varint,4,opt,name=uploads,proto3" json:"uploads,omitempty"`             // a multipart upload was seen or written during this round
-	Unlinked      bool                   `protobuf:"varint,5,opt,name=unlinked,proto3" json:"unlinked,omitempty"`           // a link was removed during this round; the next one removes its rows
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	RunningMs uint64                 `protobuf:"varint,1,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	StepMs    uint64                 `protobuf:"varint,2,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"` // before version 5, the master logs an Expire this often; 0: nothing can expire
+	Cursor    string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`                // key at which the round continues; empty: the next Expire starts one
+	Uploads   bool                   `protobuf:"varint,4,opt,name=uploads,proto3" json:"uploads,omitempty"`             // a multipart upload was seen or written during this round
+	Unlinked  bool                   `protobuf:"varint,5,opt,name=unlinked,proto3" json:"unlinked,omitempty"`           // a link was removed during this round; the next one removes its rows
+	// The rest is from version 5 on.
+	UnindexedFrom string `protobuf:"bytes,6,opt,name=unindexed_from,json=unindexedFrom,proto3" json:"unindexed_from,omitempty"` // rows from this key on have no derived rows yet; empty: all have them
+	// Both clocks when version 5 began. They give the age of a file from before.
+	UpgradedMs     uint64           `protobuf:"varint,7,opt,name=upgraded_ms,json=upgradedMs,proto3" json:"upgraded_ms,omitempty"`
+	UpgradedUnixMs int64            `protobuf:"varint,8,opt,name=upgraded_unix_ms,json=upgradedUnixMs,proto3" json:"upgraded_unix_ms,omitempty"`
+	Totals         *LifecycleTotals `protobuf:"bytes,9,opt,name=totals,proto3" json:"totals,omitempty"`
+	Reported       *LifecycleTotals `protobuf:"bytes,10,opt,name=reported,proto3" json:"reported,omitempty"`
+	ReportedMs     uint64           `protobuf:"varint,11,opt,name=reported_ms,json=reportedMs,proto3" json:"reported_ms,omitempty"` // the totals at the newest event about them, and its time
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExpiryRow) Reset() {
@@ -1404,6 +1424,48 @@ func (x *ExpiryRow) GetUnlinked() bool {
 		return x.Unlinked
 	}
 	return false
+}
+
+func (x *ExpiryRow) GetUnindexedFrom() string {
+	if x != nil {
+		return x.UnindexedFrom
+	}
+	return ""
+}
+
+func (x *ExpiryRow) GetUpgradedMs() uint64 {
+	if x != nil {
+		return x.UpgradedMs
+	}
+	return 0
+}
+
+func (x *ExpiryRow) GetUpgradedUnixMs() int64 {
+	if x != nil {
+		return x.UpgradedUnixMs
+	}
+	return 0
+}
+
+func (x *ExpiryRow) GetTotals() *LifecycleTotals {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+func (x *ExpiryRow) GetReported() *LifecycleTotals {
+	if x != nil {
+		return x.Reported
+	}
+	return nil
+}
+
+func (x *ExpiryRow) GetReportedMs() uint64 {
+	if x != nil {
+		return x.ReportedMs
+	}
+	return 0
 }
 
 // session row: s/<id 16 hex>. Results above low_water, refusals included.
@@ -1973,6 +2035,7 @@ type ClusterRow struct {
 	// Replica generations that this log has left out, in ascending order, 256 ranges at most. A copy that
 	// has one of them was made by a master whose part of the log is lost: it is never deleted.
 	NeverGiven    []*VolumeRange `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
+	Pins          []*BackupPin   `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"` // oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2164,6 +2227,13 @@ func (x *ClusterRow) GetTermStarts() []*TermStart {
 func (x *ClusterRow) GetNeverGiven() []*VolumeRange {
 	if x != nil {
 		return x.NeverGiven
+	}
+	return nil
+}
+
+func (x *ClusterRow) GetPins() []*BackupPin {
+	if x != nil {
+		return x.Pins
 	}
 	return nil
 }
@@ -2462,8 +2532,10 @@ type Settings struct {
 	HoldVersion                  bool                   `protobuf:"varint,90,opt,name=hold_version,json=holdVersion,proto3" json:"hold_version,omitempty"`
 	// Rules read it from cluster version 3 on, when all nodes know it.
 	UploadExpirySeconds uint64 `protobuf:"varint,91,opt,name=upload_expiry_seconds,json=uploadExpirySeconds,proto3" json:"upload_expiry_seconds,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Rules read it from cluster version 5 on.
+	BackupKeepSeconds uint64 `protobuf:"varint,92,opt,name=backup_keep_seconds,json=backupKeepSeconds,proto3" json:"backup_keep_seconds,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -2618,6 +2690,13 @@ func (x *Settings) GetHoldVersion() bool {
 func (x *Settings) GetUploadExpirySeconds() uint64 {
 	if x != nil {
 		return x.UploadExpirySeconds
+	}
+	return 0
+}
+
+func (x *Settings) GetBackupKeepSeconds() uint64 {
+	if x != nil {
+		return x.BackupKeepSeconds
 	}
 	return 0
 }
@@ -3284,7 +3363,7 @@ var File_messages_rows_proto protoreflect.FileDescriptor
 const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/rows.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\"\xbf\x01\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x14messages/space.proto\"\xbf\x01\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -3352,7 +3431,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xac\x04\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xcb\x04\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -3375,7 +3454,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"created_at\x18\r \x01(\x04R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"retired_at\x18\x0e \x01(\x04R\tretiredAt\x12$\n" +
-	"\x0esealed_unix_ms\x18\x0f \x01(\x03R\fsealedUnixMs\x12'\n" +
+	"\x0esealed_unix_ms\x18\x0f \x01(\x03R\fsealedUnixMs\x12\x1d\n" +
+	"\n" +
+	"emptied_at\x18\x10 \x01(\x04R\temptiedAt\x12'\n" +
 	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\"\xbb\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
@@ -3406,14 +3487,23 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1d\n" +
 	"\n" +
 	"from_stamp\x18\x03 \x01(\x04R\tfromStamp\x12!\n" +
-	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\x91\x01\n" +
+	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\x92\x03\n" +
 	"\tExpiryRow\x12\x1d\n" +
 	"\n" +
 	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x17\n" +
 	"\astep_ms\x18\x02 \x01(\x04R\x06stepMs\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x18\n" +
 	"\auploads\x18\x04 \x01(\bR\auploads\x12\x1a\n" +
-	"\bunlinked\x18\x05 \x01(\bR\bunlinked\"\x94\x01\n" +
+	"\bunlinked\x18\x05 \x01(\bR\bunlinked\x12%\n" +
+	"\x0eunindexed_from\x18\x06 \x01(\tR\runindexedFrom\x12\x1f\n" +
+	"\vupgraded_ms\x18\a \x01(\x04R\n" +
+	"upgradedMs\x12(\n" +
+	"\x10upgraded_unix_ms\x18\b \x01(\x03R\x0eupgradedUnixMs\x123\n" +
+	"\x06totals\x18\t \x01(\v2\x1b.tiercel.v1.LifecycleTotalsR\x06totals\x127\n" +
+	"\breported\x18\n" +
+	" \x01(\v2\x1b.tiercel.v1.LifecycleTotalsR\breported\x12\x1f\n" +
+	"\vreported_ms\x18\v \x01(\x04R\n" +
+	"reportedMs\"\x94\x01\n" +
 	"\n" +
 	"SessionRow\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
@@ -3464,7 +3554,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xbe\a\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xe9\a\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -3498,7 +3588,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vterm_starts\x18Z \x03(\v2\x15.tiercel.v1.TermStartR\n" +
 	"termStarts\x128\n" +
 	"\vnever_given\x18[ \x03(\v2\x17.tiercel.v1.VolumeRangeR\n" +
-	"neverGiven\"5\n" +
+	"neverGiven\x12)\n" +
+	"\x04pins\x18\\ \x03(\v2\x15.tiercel.v1.BackupPinR\x04pins\"5\n" +
 	"\tTermStart\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xb3\x04\n" +
@@ -3525,7 +3616,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\xc0\x16\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\x99\x18\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -3565,7 +3656,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\fhold_version\x18Z \x01(\bB\x92\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x89\x01\n" +
 	"\fupgrade.hold\x12yWhether the cluster keeps its version though all nodes know a newer one, so that a node can go back to its older program.R\vholdVersion\x12\xc5\x01\n" +
 	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x90\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x87\x01\n" +
-	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\"\xf2\x04\n" +
+	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\x12\xd6\x01\n" +
+	"\x13backup_keep_seconds\x18\\ \x01(\x04B\xa5\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x9c\x01\n" +
+	"\x13backup.keep_seconds\x12~How long a new backup stays restorable. Until then the space of the files in it is not freed; 0: no space is kept for backups.\x1a\x0586400R\x11backupKeepSeconds\"\xf2\x04\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12*\n" +
@@ -3719,6 +3812,8 @@ var file_messages_rows_proto_goTypes = []any{
 	(*LinkStamp_Seen)(nil),   // 34: tiercel.v1.LinkStamp.Seen
 	(*ExpiredRow_Gap)(nil),   // 35: tiercel.v1.ExpiredRow.Gap
 	nil,                      // 36: tiercel.v1.CommandResult.DetailsEntry
+	(*LifecycleTotals)(nil),  // 37: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),        // 38: tiercel.v1.BackupPin
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
@@ -3732,29 +3827,32 @@ var file_messages_rows_proto_depIdxs = []int32{
 	13, // 8: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
 	1,  // 9: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
 	35, // 10: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	18, // 11: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	32, // 12: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	32, // 13: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 14: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	22, // 15: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 16: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 17: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	31, // 18: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	30, // 19: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	27, // 20: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	25, // 21: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	26, // 22: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	24, // 23: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	26, // 24: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	3,  // 25: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 26: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	29, // 27: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	36, // 28: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	37, // 11: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	37, // 12: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	18, // 13: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	32, // 14: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	32, // 15: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 16: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	22, // 17: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 18: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 19: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	31, // 20: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	30, // 21: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	27, // 22: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	25, // 23: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	26, // 24: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	24, // 25: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	26, // 26: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	38, // 27: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 28: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 29: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	29, // 30: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	36, // 31: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -3762,7 +3860,9 @@ func file_messages_rows_proto_init() {
 	if File_messages_rows_proto != nil {
 		return
 	}
+	file_messages_lifecycle_proto_init()
 	file_messages_options_proto_init()
+	file_messages_space_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -106,6 +106,9 @@ const (
 	EventRow_LINK_PAUSED       EventRow_Kind = 25
 	EventRow_LINK_RESUMED      EventRow_Kind = 26
 	EventRow_LINK_TURNED       EventRow_Kind = 27 // subject: the link
+	EventRow_LIFECYCLE_CHANGED EventRow_Kind = 28 // subject: the tenant
+	EventRow_FILES_EXPIRED     EventRow_Kind = 29
+	EventRow_FILES_EVICTED     EventRow_Kind = 30 // since the last such event
 )
 
 // Enum value maps for EventRow_Kind.
@@ -139,6 +142,9 @@ var (
 		25: "LINK_PAUSED",
 		26: "LINK_RESUMED",
 		27: "LINK_TURNED",
+		28: "LIFECYCLE_CHANGED",
+		29: "FILES_EXPIRED",
+		30: "FILES_EVICTED",
 	}
 	EventRow_Kind_value = map[string]int32{
 		"UNKNOWN":           0,
@@ -169,6 +175,9 @@ var (
 		"LINK_PAUSED":       25,
 		"LINK_RESUMED":      26,
 		"LINK_TURNED":       27,
+		"LIFECYCLE_CHANGED": 28,
+		"FILES_EXPIRED":     29,
+		"FILES_EVICTED":     30,
 	}
 )
 
@@ -336,8 +345,9 @@ type EventRow struct {
 	JobKind     JobKind                `protobuf:"varint,10,opt,name=job_kind,json=jobKind,proto3,enum=tiercel.v1.JobKind" json:"job_kind,omitempty"`
 	JobState    JobState               `protobuf:"varint,11,opt,name=job_state,json=jobState,proto3,enum=tiercel.v1.JobState" json:"job_state,omitempty"`
 	// Whole, because programs that know different settings would find different changes.
-	OldSettings   *Settings `protobuf:"bytes,12,opt,name=old_settings,json=oldSettings,proto3" json:"old_settings,omitempty"`
-	NewSettings   *Settings `protobuf:"bytes,13,opt,name=new_settings,json=newSettings,proto3" json:"new_settings,omitempty"`
+	OldSettings   *Settings  `protobuf:"bytes,12,opt,name=old_settings,json=oldSettings,proto3" json:"old_settings,omitempty"`
+	NewSettings   *Settings  `protobuf:"bytes,13,opt,name=new_settings,json=newSettings,proto3" json:"new_settings,omitempty"`
+	Files         *FileCount `protobuf:"bytes,14,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,6 +469,13 @@ func (x *EventRow) GetOldSettings() *Settings {
 func (x *EventRow) GetNewSettings() *Settings {
 	if x != nil {
 		return x.NewSettings
+	}
+	return nil
+}
+
+func (x *EventRow) GetFiles() *FileCount {
+	if x != nil {
+		return x.Files
 	}
 	return nil
 }
@@ -992,7 +1009,7 @@ var File_messages_watch_proto protoreflect.FileDescriptor
 const file_messages_watch_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/watch.proto\x12\n" +
-	"tiercel.v1\x1a\x13messages/rows.proto\"g\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x13messages/rows.proto\"g\n" +
 	"\aWarning\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x12\n" +
@@ -1005,7 +1022,7 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aSTARTED\x10\x01\x12\v\n" +
 	"\aSILENCE\x10\x02\x12\x0f\n" +
-	"\vHANDED_OVER\x10\x03\"\x92\b\n" +
+	"\vHANDED_OVER\x10\x03\"\xfc\b\n" +
 	"\bEventRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\n" +
@@ -1021,7 +1038,8 @@ const file_messages_watch_proto_rawDesc = "" +
 	" \x01(\x0e2\x13.tiercel.v1.JobKindR\ajobKind\x121\n" +
 	"\tjob_state\x18\v \x01(\x0e2\x14.tiercel.v1.JobStateR\bjobState\x127\n" +
 	"\fold_settings\x18\f \x01(\v2\x14.tiercel.v1.SettingsR\voldSettings\x127\n" +
-	"\fnew_settings\x18\r \x01(\v2\x14.tiercel.v1.SettingsR\vnewSettings\"\x85\x04\n" +
+	"\fnew_settings\x18\r \x01(\v2\x14.tiercel.v1.SettingsR\vnewSettings\x12+\n" +
+	"\x05files\x18\x0e \x01(\v2\x15.tiercel.v1.FileCountR\x05files\"\xc2\x04\n" +
 	"\x04Kind\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aFOUNDED\x10\x01\x12\x12\n" +
@@ -1053,7 +1071,10 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\fLINK_REMOVED\x10\x18\x12\x0f\n" +
 	"\vLINK_PAUSED\x10\x19\x12\x10\n" +
 	"\fLINK_RESUMED\x10\x1a\x12\x0f\n" +
-	"\vLINK_TURNED\x10\x1b\"G\n" +
+	"\vLINK_TURNED\x10\x1b\x12\x15\n" +
+	"\x11LIFECYCLE_CHANGED\x10\x1c\x12\x11\n" +
+	"\rFILES_EXPIRED\x10\x1d\x12\x11\n" +
+	"\rFILES_EVICTED\x10\x1e\"G\n" +
 	"\n" +
 	"EventQuery\x12\x19\n" +
 	"\x05after\x18\x01 \x01(\x04H\x00R\x05after\x88\x01\x01\x12\x14\n" +
@@ -1133,6 +1154,7 @@ var file_messages_watch_proto_goTypes = []any{
 	(JobKind)(0),               // 14: tiercel.v1.JobKind
 	(JobState)(0),              // 15: tiercel.v1.JobState
 	(*Settings)(nil),           // 16: tiercel.v1.Settings
+	(*FileCount)(nil),          // 17: tiercel.v1.FileCount
 }
 var file_messages_watch_proto_depIdxs = []int32{
 	0,  // 0: tiercel.v1.Election.cause:type_name -> tiercel.v1.Election.Cause
@@ -1143,18 +1165,19 @@ var file_messages_watch_proto_depIdxs = []int32{
 	15, // 5: tiercel.v1.EventRow.job_state:type_name -> tiercel.v1.JobState
 	16, // 6: tiercel.v1.EventRow.old_settings:type_name -> tiercel.v1.Settings
 	16, // 7: tiercel.v1.EventRow.new_settings:type_name -> tiercel.v1.Settings
-	4,  // 8: tiercel.v1.EventPage.events:type_name -> tiercel.v1.EventRow
-	12, // 9: tiercel.v1.HistoryPoint.disks:type_name -> tiercel.v1.HistoryPoint.Disks
-	7,  // 10: tiercel.v1.HistoryPoint.traffic:type_name -> tiercel.v1.RequestCounts
-	7,  // 11: tiercel.v1.ReportTraffic.traffic:type_name -> tiercel.v1.RequestCounts
-	8,  // 12: tiercel.v1.HistoryPoints.hour:type_name -> tiercel.v1.HistoryPoint
-	8,  // 13: tiercel.v1.HistoryPoints.day:type_name -> tiercel.v1.HistoryPoint
-	10, // 14: tiercel.v1.OfferHistory.points:type_name -> tiercel.v1.HistoryPoints
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	17, // 8: tiercel.v1.EventRow.files:type_name -> tiercel.v1.FileCount
+	4,  // 9: tiercel.v1.EventPage.events:type_name -> tiercel.v1.EventRow
+	12, // 10: tiercel.v1.HistoryPoint.disks:type_name -> tiercel.v1.HistoryPoint.Disks
+	7,  // 11: tiercel.v1.HistoryPoint.traffic:type_name -> tiercel.v1.RequestCounts
+	7,  // 12: tiercel.v1.ReportTraffic.traffic:type_name -> tiercel.v1.RequestCounts
+	8,  // 13: tiercel.v1.HistoryPoints.hour:type_name -> tiercel.v1.HistoryPoint
+	8,  // 14: tiercel.v1.HistoryPoints.day:type_name -> tiercel.v1.HistoryPoint
+	10, // 15: tiercel.v1.OfferHistory.points:type_name -> tiercel.v1.HistoryPoints
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_messages_watch_proto_init() }
@@ -1162,6 +1185,7 @@ func file_messages_watch_proto_init() {
 	if File_messages_watch_proto != nil {
 		return
 	}
+	file_messages_lifecycle_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_watch_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}

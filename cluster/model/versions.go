@@ -30,3 +30,16 @@ const (
 
 // InRecordsDir reports whether a path or a prefix lies in RecordsDir.
 func InRecordsDir(path string) bool { return strings.HasPrefix(path, RecordsDir) }
+
+// The hidden metadata in which the record of an upload names the file to be: its path, or its S3 bucket and key.
+const (
+	MetaTarget = MetaHidden + "target"
+	MetaBucket = MetaHidden + "bucket"
+	MetaKey    = MetaHidden + "key"
+)
+
+// Limits of lifecycle rules.
+const (
+	MaxLifecycleRules  = 1000 // of one tenant
+	MaxRuleSourceBytes = 4 << 10
+)

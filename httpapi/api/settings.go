@@ -6,6 +6,7 @@ package api
 type Config struct {
 	// Bytes per second for all background jobs together; 0: no limit.
 	BackgroundBytesPerSecond int64            `json:"background_bytes_per_second"`
+	Backup                   ConfigBackup     `json:"backup"`
 	Compaction               ConfigCompaction `json:"compaction"`
 	Disk                     ConfigDisk       `json:"disk"`
 	// Bytes per second that one node receives for jobs, or reads to verify a copy before
@@ -90,4 +91,11 @@ type ConfigUploads struct {
 	// A multipart upload that got no part for this long is aborted, and its space is freed;
 	// 0: never.
 	ExpireAfterSeconds int64 `json:"expire_after_seconds"`
+}
+
+// ConfigBackup has the settings below backup.
+type ConfigBackup struct {
+	// How long a new backup stays restorable. Until then the space of the files in it is not
+	// freed; 0: no space is kept for backups.
+	KeepSeconds int64 `json:"keep_seconds"`
 }

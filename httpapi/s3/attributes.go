@@ -29,8 +29,8 @@ const (
 	metaDefaultSum = model.MetaHidden + "crc64"
 
 	// In the record of an upload, these describe the future object.
-	metaBucket    = model.MetaHidden + "bucket"
-	metaKey       = model.MetaHidden + "key"
+	metaBucket    = model.MetaBucket
+	metaKey       = model.MetaKey
 	metaTier      = model.MetaHidden + "tier"
 	metaRequested = model.MetaHidden + "asked"
 	metaKind      = model.MetaHidden + "kind" // checksum kind required of each part; empty: any

@@ -1,0 +1,58 @@
+package edge
+
+import (
+	"context"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Lifecycle returns the lifecycle rules of a tenant whose prefix begins with this one, in byte order.
+func (c *Client) Lifecycle(ctx context.Context, tenant, prefix string) (rules []*messages.LifecycleRule, err error) {
+	err = c.lifecyclePages(ctx, &messages.List{Of: messages.List_LIFECYCLE, Tenant: tenant, Prefix: prefix},
+		func(page *messages.ListReply) { rules = append(rules, page.Lifecycle...) })
+	return rules, err
+}
+
+// SetLifecycle replaces lifecycle rules, and returns how many it has removed. It returns invalid_argument for a bad
+// rule, license_denied for a move to a tier that is not licensed, and conflict before cluster version 5.
+func (c *Client) SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error) {
+	for _, rule := range set.Rules {
+		if tier := model.Tier(rule.MoveToTier); tier.Valid() {
+			if err := c.checkTier(ctx, tier); err != nil {
+				return 0, err
+			}
+		}
+	}
+	res, err := c.mutate(ctx, "set lifecycle rules", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Lifecycle{Lifecycle: set},
+	})
+	return int(res.GetId()), err
+}
+
+// LifecycleEffect returns what the rules would do to the files with the prefix of set, if set were applied. It changes
+// nothing, and reads all those files.
+func (c *Client) LifecycleEffect(ctx context.Context, set *messages.SetLifecycle) (*messages.LifecycleEffect, error) {
+	sum := &messages.LifecycleEffect{}
+	err := c.lifecyclePages(ctx,
+		&messages.List{Of: messages.List_EFFECT, Tenant: set.Tenant, Prefix: set.Prefix, Lifecycle: set},
+		func(page *messages.ListReply) { sum.Add(page.Effect) })
+	return sum, err
+}
+
+// lifecyclePages calls each for every page of a listing.
+func (c *Client) lifecyclePages(ctx context.Context, req *messages.List, each func(*messages.ListReply)) error {
+	for after := ""; ; {
+		page, err := c.List(ctx, &messages.List{
+			Header: &messages.Header{CheckedOnly: true}, Of: req.Of, Tenant: req.Tenant, Prefix: req.Prefix,
+			Lifecycle: req.Lifecycle, After: after,
+		})
+		if err != nil {
+			return err
+		}
+		if each(page); page.Next == "" {
+			return nil
+		}
+		after = page.Next
+	}
+}
