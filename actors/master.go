@@ -37,7 +37,7 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 			child(CompactionPath, func() runtime.Actor {
 				return compaction.New(compaction.Config{
 					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
-					WorkerPath: WorkerPath, RepairPath: RepairPath, VolumePath: volumePath,
+					WorkerPath: WorkerPath, RepairPath: RepairPath, GatewayPath: GatewayPath, VolumePath: volumePath,
 				})
 			}),
 			child(ArchivePath, func() runtime.Actor {

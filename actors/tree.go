@@ -135,6 +135,7 @@ func Log(rt runtime.Runtime) *actor.PID { return rt.Local(LogPath) }
 
 // tree holds the dependencies of a node's actors.
 type tree struct {
+	pins gateway.Pins
 	rt   runtime.Runtime
 	data *Data
 	opt  Options
@@ -196,7 +197,7 @@ func (t *tree) children() []node.Child {
 				CoordinatorPath: CoordinatorPath, MembershipPath: MembershipPath, RepairPath: RepairPath,
 				QuotasPath: QuotasPath, ArchivePath: ArchivePath,
 				LogPath: LogPath, CatalogPath: CatalogPath, MemberPath: MemberPath,
-				VolumePath: volumePath, ShownDirectly: data.Lookups.Shown,
+				VolumePath: volumePath, ShownDirectly: data.Lookups.Shown, Pins: &t.pins,
 				Incarnation: id.Incarnation<<20 + lives, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
 			})

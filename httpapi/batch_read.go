@@ -257,6 +257,7 @@ func (st *tarStream) more() error {
 // piece adds the next piece of the file under way.
 func (st *tarStream) piece() error {
 	if st.at == st.end {
+		st.src.close(st.base)
 		st.src = nil
 		return nil
 	}
@@ -287,7 +288,8 @@ func (st *tarStream) entry(f foundRow) error {
 		st.ranges = st.ranges[1:]
 	}
 	for tries := 1; f.err == nil; tries++ {
-		st.src = &source{gw: st.s.gw, tenant: st.tenant, path: f.path, row: f.stat.Row}
+		st.src.close(st.base)
+		st.src = &source{gw: st.s.gw, tenant: st.tenant, path: f.path, row: f.stat.Row, streams: true}
 		if st.at, st.end, f.err = cutRange(wanted, int64(f.stat.Row.SizeBytes)); st.at < st.end {
 			first, f.err = st.read(st.src, st.at, st.end)
 		}
@@ -311,6 +313,7 @@ func (st *tarStream) entry(f foundRow) error {
 		h.PAXRecords[paxUnchecked] = strconv.FormatBool(true)
 	}
 	if f.err != nil {
+		st.src.close(st.base)
 		st.src = nil
 		e := clientError(f.err)
 		h.PAXRecords[paxError], h.PAXRecords[paxMessage] = string(e.Code), strings.ReplaceAll(e.Message, "\x00", "")
@@ -341,6 +344,7 @@ func (st *tarStream) Close() error {
 	if !st.over || st.out.Len() > 0 {
 		st.s.met.cutResponses.Inc()
 	}
+	st.src.close(st.base)
 	crowdedPieces.Put(st.buf)
 	st.held.close()
 	st.route.metrics.observe(fasthttp.StatusOK, time.Since(st.start))

@@ -30,6 +30,8 @@ type Gateway interface {
 	// ReadExtent appends the verified content bytes [from, to) of e to dst. A
 	// volume that was dropped is not_found: the caller resolves the version again.
 	ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error)
+	// Pin keeps extents readable where they are; not_found if some may be gone already.
+	Pin(ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent) (model.Pin, error)
 	// Remote reports whether e has to be read from other nodes.
 	Remote(e *messages.Extent) bool
 	// Delete removes a file if cond holds; a nil cond always does.

@@ -14,6 +14,10 @@ type source struct {
 	tenant, path string
 	row          *messages.FileRow
 	extents      []*messages.Extent // nil: not resolved yet
+	// streams is set for a response that is sent in pieces. Its first read pins the content, unless it is the only one.
+	// ranges tells that other ranges follow that of the first read.
+	streams, ranges bool
+	pin             model.Pin // nil: it has none
 
 	at    int   // the extent that the last read was in
 	start int64 // where its content begins in the file
@@ -95,6 +99,9 @@ func (f *source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 	if aligned := end / alignBytes * alignBytes; aligned > from && end < min(to-f.start, int64(e.BodyBytes)) {
 		end = aligned
 	}
+	if err := f.keep(ctx, end < to-f.start); err != nil {
+		return dst, err
+	}
 	before := len(dst)
 	out, err := f.gw.ReadExtent(ctx, e, uint64(from), uint64(end), dst)
 	if err != nil {
@@ -105,6 +112,23 @@ func (f *source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 			"an extent read gave %d bytes in place of %d", got, end-from)
 	}
 	return out, nil
+}
+
+// keep pins the content before the first of several reads, and renews the pin for the others.
+func (f *source) keep(ctx context.Context, more bool) (err error) {
+	if f.pin != nil {
+		f.pin.Renew(ctx)
+	} else if f.streams && (more || f.ranges) {
+		f.pin, err = f.gw.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.tenant, f.path, f.extents)
+	}
+	return err
+}
+
+// close ends the pin. The source may be nil.
+func (f *source) close(ctx context.Context) {
+	if f != nil && f.pin != nil {
+		f.pin.Release(ctx, 0)
+	}
 }
 
 // readAll appends the whole content to dst.

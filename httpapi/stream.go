@@ -75,7 +75,7 @@ func (c *call) sendStream(ctx context.Context, src *source, spans []span) error 
 	for _, seg := range st.segments {
 		st.left += int64(len(seg.head)) + seg.bytes()
 	}
-	st.status = status
+	st.status, st.src.streams, st.src.ranges = status, true, len(spans) > 1
 	st.acquire()
 	if err := st.readFirst(ctx); err != nil {
 		st.giveBack()
@@ -103,11 +103,12 @@ func (st *stream) acquire() {
 	}
 }
 
-// giveBack returns the buffers.
+// giveBack returns the buffers and ends the pin.
 func (st *stream) giveBack() {
 	for _, f := range st.ahead {
 		st.s.endFetch(f)
 	}
+	st.src.close(st.base)
 	st.s.streams.Add(-1)
 	if st.large {
 		largePieces.Put(st.buf)

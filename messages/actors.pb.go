@@ -86,7 +86,7 @@ const (
 	List_RULES     List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
 	List_LIFECYCLE List_Of = 4 // no files, but the lifecycle rules whose prefix begins with this one
 	List_EFFECT    List_Of = 5 // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
-	List_DUE_MOVES List_Of = 6 // of all tenants; tenant and prefix are not used
+	List_DUE_MOVES List_Of = 6 // of all tenants; refused at once (no_master) unless this node is the master
 )
 
 // Enum value maps for List_Of.
@@ -1707,6 +1707,7 @@ type Stat struct {
 	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	WithVolumes   bool                   `protobuf:"varint,4,opt,name=with_volumes,json=withVolumes,proto3" json:"with_volumes,omitempty"`
 	VersionId     uint64                 `protobuf:"varint,5,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // as in ChangeVersion
+	TierOf        string                 `protobuf:"bytes,6,opt,name=tier_of,json=tierOf,proto3" json:"tier_of,omitempty"`           // of a copy: the target, whose tier by its path the reply names
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1776,6 +1777,13 @@ func (x *Stat) GetVersionId() uint64 {
 	return 0
 }
 
+func (x *Stat) GetTierOf() string {
+	if x != nil {
+		return x.TierOf
+	}
+	return ""
+}
+
 type StatReply struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Header            *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1789,6 +1797,8 @@ type StatReply struct {
 	Unchecked         bool                   `protobuf:"varint,9,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                                          // answered by this node alone, because there is no master
 	CopiesWanted      uint32                 `protobuf:"varint,10,opt,name=copies_wanted,json=copiesWanted,proto3" json:"copies_wanted,omitempty"`               // by the tier's row; 0: by the replication factor
 	Away              []string               `protobuf:"bytes,11,rep,name=away,proto3" json:"away,omitempty"`                                                    // members of these volumes that are unreachable or gone, by the log
+	TierOf            uint32                 `protobuf:"varint,12,opt,name=tier_of,json=tierOf,proto3" json:"tier_of,omitempty"`
+	ClusterVersion    uint32                 `protobuf:"varint,13,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"` // if the request has tier_of
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1898,6 +1908,20 @@ func (x *StatReply) GetAway() []string {
 		return x.Away
 	}
 	return nil
+}
+
+func (x *StatReply) GetTierOf() uint32 {
+	if x != nil {
+		return x.TierOf
+	}
+	return 0
+}
+
+func (x *StatReply) GetClusterVersion() uint32 {
+	if x != nil {
+		return x.ClusterVersion
+	}
+	return 0
 }
 
 // Extents of a file that has a manifest, from a position; not_found when the
@@ -14267,16 +14291,17 @@ func (x *FindExtentsReply) GetNext() string {
 	return ""
 }
 
-// One extent and its owner: a version of a file, or an upload. If it was found by its reference rows, it has no version
-// and no upload, and a path only if a file has it inline.
+// One extent and its owner: a version of a file, or an upload.
 type NamedExtent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // version id
-	Upload        uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"`   // 0: a file
-	Position      uint64                 `protobuf:"varint,5,opt,name=position,proto3" json:"position,omitempty"`
-	Extent        *Extent                `protobuf:"bytes,6,opt,name=extent,proto3" json:"extent,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Tenant   string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path     string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Version  uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // version id
+	Upload   uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"`   // 0: a file
+	Position uint64                 `protobuf:"varint,5,opt,name=position,proto3" json:"position,omitempty"`
+	Extent   *Extent                `protobuf:"bytes,6,opt,name=extent,proto3" json:"extent,omitempty"`
+	// It stands for all references to its record. It has no position, and names one owner if a file row has it inline.
+	Indexed       bool `protobuf:"varint,7,opt,name=indexed,proto3" json:"indexed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14353,13 +14378,20 @@ func (x *NamedExtent) GetExtent() *Extent {
 	return nil
 }
 
+func (x *NamedExtent) GetIndexed() bool {
+	if x != nil {
+		return x.Indexed
+	}
+	return false
+}
+
 // Edge -> gateway: the rows of these volumes as a quorum sees them. A volume that is missing from the reply was
 // dropped, and the reader must look up its file again.
 type DescribeVolumes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Volumes       []uint64               `protobuf:"varint,2,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
-	Pin           *ReaderPin             `protobuf:"bytes,3,opt,name=pin,proto3" json:"pin,omitempty"` // made or renewed before the rows are read; its volumes are those above
+	Pin           *ReaderPin             `protobuf:"bytes,3,opt,name=pin,proto3" json:"pin,omitempty"` // made by the gateway before the rows are read
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14415,28 +14447,29 @@ func (x *DescribeVolumes) GetPin() *ReaderPin {
 	return nil
 }
 
-// Edge -> gateway: ends a pin. There is no reply.
-type Unpin struct {
+// Edge -> gateway: renews a pin, or ends it if its lease is 0. Answered by MutationReply.
+type UpdatePin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Pin           *ReaderPin             `protobuf:"bytes,2,opt,name=pin,proto3" json:"pin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Unpin) Reset() {
-	*x = Unpin{}
+func (x *UpdatePin) Reset() {
+	*x = UpdatePin{}
 	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Unpin) String() string {
+func (x *UpdatePin) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Unpin) ProtoMessage() {}
+func (*UpdatePin) ProtoMessage() {}
 
-func (x *Unpin) ProtoReflect() protoreflect.Message {
+func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -14448,16 +14481,23 @@ func (x *Unpin) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Unpin.ProtoReflect.Descriptor instead.
-func (*Unpin) Descriptor() ([]byte, []int) {
+// Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
+func (*UpdatePin) Descriptor() ([]byte, []int) {
 	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
-func (x *Unpin) GetId() uint64 {
+func (x *UpdatePin) GetHeader() *Header {
 	if x != nil {
-		return x.Id
+		return x.Header
 	}
-	return 0
+	return nil
+}
+
+func (x *UpdatePin) GetPin() *ReaderPin {
+	if x != nil {
+		return x.Pin
+	}
+	return nil
 }
 
 // Compaction -> the gateway of every node: which of these volumes are pinned there?
@@ -14465,6 +14505,7 @@ type ListPins struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Volumes       []uint64               `protobuf:"varint,2,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	Short         bool                   `protobuf:"varint,3,opt,name=short,proto3" json:"short,omitempty"` // a disk is short of space: stalled readers lose their pins
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14511,6 +14552,13 @@ func (x *ListPins) GetVolumes() []uint64 {
 		return x.Volumes
 	}
 	return nil
+}
+
+func (x *ListPins) GetShort() bool {
+	if x != nil {
+		return x.Short
+	}
+	return false
 }
 
 type ListPinsReply struct {
@@ -15324,14 +15372,15 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\rMutationReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x121\n" +
-	"\x06result\x18\x03 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\"\xa0\x01\n" +
+	"\x06result\x18\x03 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\"\xb9\x01\n" +
 	"\x04Stat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12!\n" +
 	"\fwith_volumes\x18\x04 \x01(\bR\vwithVolumes\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x05 \x01(\x04R\tversionId\"\xa2\x03\n" +
+	"version_id\x18\x05 \x01(\x04R\tversionId\x12\x17\n" +
+	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\xe4\x03\n" +
 	"\tStatReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12%\n" +
@@ -15345,7 +15394,9 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\tunchecked\x18\t \x01(\bR\tunchecked\x12#\n" +
 	"\rcopies_wanted\x18\n" +
 	" \x01(\rR\fcopiesWanted\x12\x12\n" +
-	"\x04away\x18\v \x03(\tR\x04away\"\xb5\x01\n" +
+	"\x04away\x18\v \x03(\tR\x04away\x12\x17\n" +
+	"\atier_of\x18\f \x01(\rR\x06tierOf\x12'\n" +
+	"\x0fcluster_version\x18\r \x01(\rR\x0eclusterVersion\"\xb5\x01\n" +
 	"\fReadManifest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
@@ -16479,23 +16530,26 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12-\n" +
 	"\x05found\x18\x03 \x03(\v2\x17.tiercel.v1.NamedExtentR\x05found\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\"\xb3\x01\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\"\xcd\x01\n" +
 	"\vNamedExtent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06upload\x18\x04 \x01(\x04R\x06upload\x12\x1a\n" +
 	"\bposition\x18\x05 \x01(\x04R\bposition\x12*\n" +
-	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\"\x80\x01\n" +
+	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x18\n" +
+	"\aindexed\x18\a \x01(\bR\aindexed\"\x80\x01\n" +
 	"\x0fDescribeVolumes\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12'\n" +
-	"\x03pin\x18\x03 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"\x17\n" +
-	"\x05Unpin\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"P\n" +
+	"\x03pin\x18\x03 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"`\n" +
+	"\tUpdatePin\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x03pin\x18\x02 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"f\n" +
 	"\bListPins\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
-	"\avolumes\x18\x02 \x03(\x04R\avolumes\"z\n" +
+	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12\x14\n" +
+	"\x05short\x18\x03 \x01(\bR\x05short\"z\n" +
 	"\rListPinsReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12)\n" +
@@ -16759,7 +16813,7 @@ var file_messages_actors_proto_goTypes = []any{
 	(*FindExtentsReply)(nil),         // 184: tiercel.v1.FindExtentsReply
 	(*NamedExtent)(nil),              // 185: tiercel.v1.NamedExtent
 	(*DescribeVolumes)(nil),          // 186: tiercel.v1.DescribeVolumes
-	(*Unpin)(nil),                    // 187: tiercel.v1.Unpin
+	(*UpdatePin)(nil),                // 187: tiercel.v1.UpdatePin
 	(*ListPins)(nil),                 // 188: tiercel.v1.ListPins
 	(*ListPinsReply)(nil),            // 189: tiercel.v1.ListPinsReply
 	(*DescribeVolumesReply)(nil),     // 190: tiercel.v1.DescribeVolumesReply
@@ -17123,28 +17177,30 @@ var file_messages_actors_proto_depIdxs = []int32{
 	211, // 309: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
 	4,   // 310: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
 	236, // 311: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 312: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 313: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	236, // 314: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 315: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 316: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	204, // 317: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 318: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 319: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 320: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	193, // 321: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 322: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	231, // 323: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	195, // 324: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	223, // 325: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 326: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 327: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 328: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	329, // [329:329] is the sub-list for method output_type
-	329, // [329:329] is the sub-list for method input_type
-	329, // [329:329] is the sub-list for extension type_name
-	329, // [329:329] is the sub-list for extension extendee
-	0,   // [0:329] is the sub-list for field type_name
+	4,   // 312: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	236, // 313: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 314: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 315: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	236, // 316: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 317: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 318: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	204, // 319: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 320: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 321: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 322: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	193, // 323: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 324: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	231, // 325: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	195, // 326: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	223, // 327: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 328: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 329: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 330: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	331, // [331:331] is the sub-list for method output_type
+	331, // [331:331] is the sub-list for method input_type
+	331, // [331:331] is the sub-list for extension type_name
+	331, // [331:331] is the sub-list for extension extendee
+	0,   // [0:331] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }

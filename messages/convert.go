@@ -23,7 +23,8 @@ func SizeAtMost(c *Command) int {
 	const numbersAndTags = 256
 	put := c.GetPutFile()
 	f := put.GetFile()
-	if f == nil || len(put.Extents) != 1 || len(f.Meta) > 0 || f.Conditions != nil || f.LinkStamp != nil {
+	if f == nil || len(put.Extents) != 1 || len(f.Meta) > 0 || f.Conditions != nil || f.LinkStamp != nil ||
+		put.Shares != nil {
 		return proto.Size(c)
 	}
 	return numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)
@@ -126,4 +127,15 @@ func (x *VolumeRow) MemberOn(node string) *VolumeMember {
 // Active reports whether a job is running or paused. It is false for nil.
 func (x *JobRow) Active() bool {
 	return x.GetState() == JobState_RUNNING || x.GetState() == JobState_PAUSED
+}
+
+// MovedTo returns the records that a command of compaction makes live.
+func (c *Command) MovedTo() (extents []*Extent) {
+	for _, m := range c.GetMoveExtents().GetMoves() {
+		extents = append(extents, m.GetTo())
+	}
+	if move := c.GetMoveRecord(); move != nil {
+		extents = append(extents, move.To)
+	}
+	return extents
 }

@@ -213,6 +213,7 @@ type ReaderPin struct {
 	Tenant        string                 `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path          string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
 	Volumes       []uint64               `protobuf:"varint,5,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	LeaseMs       uint64                 `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"` // it ends this long after it was last renewed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,6 +281,13 @@ func (x *ReaderPin) GetVolumes() []uint64 {
 		return x.Volumes
 	}
 	return nil
+}
+
+func (x *ReaderPin) GetLeaseMs() uint64 {
+	if x != nil {
+		return x.LeaseMs
+	}
+	return 0
 }
 
 // SpaceReport is compaction's account of dead space. Bytes are those on disk, of all copies.
@@ -473,13 +481,14 @@ const file_messages_space_proto_rawDesc = "" +
 	"\x06SetPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\x04R\bsnapshot\x12\x18\n" +
-	"\arelease\x18\x03 \x01(\bR\arelease\"\x8a\x01\n" +
+	"\arelease\x18\x03 \x01(\bR\arelease\"\xa5\x01\n" +
 	"\tReaderPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.PinKindR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x18\n" +
-	"\avolumes\x18\x05 \x03(\x04R\avolumes\"\xab\x03\n" +
+	"\avolumes\x18\x05 \x03(\x04R\avolumes\x12\x19\n" +
+	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\xab\x03\n" +
 	"\vSpaceReport\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\x01 \x01(\x04R\tdeadBytes\x12!\n" +

@@ -137,6 +137,10 @@ func (c *Catalog) stat(m *messages.Stat) *messages.StatReply {
 	}
 	cluster := c.cat.Cluster()
 	reply.EpochGeneration, reply.EpochTerm = cluster.GetGeneration(), cluster.GetTerm()
+	if m.TierOf != "" {
+		reply.TierOf = uint32(tier.NewTable(cluster.GetTiers()).For(m.TierOf))
+		reply.ClusterVersion = cluster.GetClusterVersion()
+	}
 	reply.ReplicationFactor = cluster.GetReplicationFactor()
 	reply.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(row.Tier),
 		int(cluster.GetReplicationFactor())))
@@ -236,11 +240,15 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 
 // findExtents returns one page of the extents that lie in the given volumes.
 func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsReply {
+	reply := &messages.FindExtentsReply{Header: messages.ReplyHeader(m.Header)}
+	if c.cat.Indexed() {
+		reply.Found, reply.Next = c.cat.LiveRecords(m.Volumes, m.After, min(int(m.Rows), maxFindRows))
+		return reply
+	}
 	volumes := make(map[uint64]bool, len(m.Volumes))
 	for _, id := range m.Volumes {
 		volumes[id] = true
 	}
-	reply := &messages.FindExtentsReply{Header: messages.ReplyHeader(m.Header)}
 	reply.Found, reply.Next = c.cat.Named(volumes, m.After, min(int(m.Rows), maxFindRows))
 	return reply
 }
@@ -283,6 +291,7 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 		Volumes: volumes, ConfState: conf, WorkerNodes: nodes, Workers: workers,
 		Applied: c.cat.Applied(), StateHash: c.cat.StateHash(), RaftTerm: c.term, Jobs: c.cat.Jobs(),
 		Tiers: c.cat.TierUse(), RemovedAt: c.cat.RemovedAt(),
-		ExpireAfterMs: uint64(c.cat.ExpireAfter().Milliseconds()),
+		ExpireAfterMs: uint64(c.cat.ExpireAfter().Milliseconds()), Expiry: c.cat.Expiry(),
+		Evictable: c.cat.Evictable(),
 	}
 }

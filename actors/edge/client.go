@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -38,6 +39,8 @@ type Config struct {
 	Outside func() bool
 	// StatDirectly answers a lookup without the gateway, or returns nil. It may be nil.
 	StatDirectly func(*messages.Stat) *messages.StatReply
+	// Now is the clock by which pins are renewed; nil: time.Now.
+	Now func() time.Time
 }
 
 // Client is safe for concurrent use.
@@ -47,10 +50,16 @@ type Client struct {
 	holders  holders
 	licensed licensed
 	local    localReads
+	pins     atomic.Uint64 // id of the newest
 }
 
 // New makes a client.
-func New(cfg Config) *Client { return &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit)} }
+func New(cfg Config) *Client {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	return &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit)}
+}
 
 // Ready reports whether the node can serve, and why not.
 func (c *Client) Ready() (bool, string) { return c.cfg.Ready() }

@@ -56,3 +56,25 @@ func (c *Client) lifecyclePages(ctx context.Context, req *messages.List, each fu
 		after = page.Next
 	}
 }
+
+// MoveDueFiles changes the tier of the files that lifecycle rules ask for, one file at a time, and calls failed for
+// each that stays. It does nothing unless this node is the master. The catalog checks rule and version again when a
+// change is committed.
+func (c *Client) MoveDueFiles(ctx context.Context, failed func(*messages.DueMove, error)) error {
+	return c.lifecyclePages(ctx, &messages.List{Of: messages.List_DUE_MOVES}, func(page *messages.ListReply) {
+		for _, m := range page.Moves {
+			s, err := c.statChecked(ctx, m.Tenant, m.Path)
+			if err == nil {
+				req := &model.RetierRequest{Tenant: m.Tenant, Tier: model.Tier(m.Tier), ByRule: true}
+				err = c.retierOne(ctx, req, m.Path, s.Row, &model.RetierResult{})
+			}
+			switch model.CodeOf(err) {
+			case model.CodeNotFound, model.CodeConflict, model.CodePreconditionFailed: // it has changed meanwhile
+			default:
+				if err != nil && ctx.Err() == nil {
+					failed(m, err)
+				}
+			}
+		}
+	})
+}

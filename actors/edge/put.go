@@ -39,6 +39,11 @@ func (c *Client) put(
 	}
 	p := &putting{client: c, req: req, from: from, file: attributes(req, modified)}
 	p.file.SizeBytes = uint64(max(0, req.Size)) // as declared, so that an upload can reserve room
+	if req.CopyOf != nil {
+		if source := c.shareable(ctx, req); source != nil {
+			return p.share(ctx, source)
+		}
+	}
 	defer p.close()
 	if err := p.read(ctx); err != nil {
 		return nil, err
@@ -54,7 +59,7 @@ func attributes(req *model.PutRequest, modified int64) *messages.FileAttributes 
 	if req.MustNotExist || req.MustExist || req.IfMatch || req.Source != "" {
 		f.Conditions = &messages.Conditions{
 			MustNotExist: req.MustNotExist, MustExist: req.MustExist, Versions: req.Versions, Source: req.Source,
-			SourceVersion: req.SourceVersion, SameContent: req.SameContent,
+			SourceVersion: req.SourceVersion, SameContent: req.SameContent, ByRule: req.ByRule,
 		}
 		if req.IfMatch && !req.MustExist && len(req.Versions) == 0 {
 			f.Conditions.Versions = []uint64{0} // a version no file has: never matches

@@ -3,7 +3,6 @@ package edge
 import (
 	"context"
 	"errors"
-	"io"
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
@@ -93,6 +92,7 @@ func (c *Client) copyOnce(ctx context.Context, tenant, from, to string, overwrit
 	}
 	req := rewrite(tenant, to, src.Row, tier)
 	req.MustNotExist, req.Source, req.SourceVersion = !overwrite, from, src.Row.Version
+	req.CopyOf = &model.Source{Path: from, VersionID: src.Row.VersionID()}
 	reply, err := c.putFrom(ctx, tenant, from, src.Row, req, 0)
 	if model.CodeOf(err) == model.CodePreconditionFailed {
 		return nil, targetExists(to)
@@ -125,99 +125,14 @@ func rewrite(tenant, path string, row *messages.FileRow, tier model.Tier) *model
 func (c *Client) putFrom(
 	ctx context.Context, tenant, from string, row *messages.FileRow, req *model.PutRequest, modified int64,
 ) (*messages.PutReply, error) {
-	extents, err := c.Extents(ctx, tenant, from, row)
+	body, err := c.Content(ctx, tenant, from, row, 0, row.SizeBytes)
 	if err != nil {
 		return nil, err
 	}
-	req.Body = &extentReader{
-		ctx: ctx, client: c, tenant: tenant, path: from, version: row.Version, id: row.VersionID(), extents: extents,
-	}
+	defer body.Close()
+	req.Body = body
 	// the content comes from other nodes, perhaps slowly
 	return c.put(ctx, req, modified, max(credit.Small, credit.For(req.Size)))
-}
-
-// Content returns a reader of the verified content of one version of a file, from byte from on. Reads fail with
-// source_changed if the file has another version by now and the old content is gone. They end with ctx.
-func (c *Client) Content(
-	ctx context.Context, tenant, path string, row *messages.FileRow, from uint64,
-) (io.Reader, error) {
-	extents, err := c.Extents(ctx, tenant, path, row)
-	if err != nil {
-		return nil, err
-	}
-	r := &extentReader{
-		ctx: ctx, client: c, tenant: tenant, path: path, version: row.Version, id: row.VersionID(), extents: extents,
-	}
-	for r.next < len(extents) && from >= extents[r.next].BodyBytes {
-		from -= extents[r.next].BodyBytes
-		r.next++
-	}
-	r.at = from
-	return r, nil
-}
-
-// extentReader reads the verified content of one version, even if compaction moves its extents meanwhile.
-type extentReader struct {
-	ctx          context.Context
-	client       *Client
-	tenant, path string
-	version, id  uint64
-	extents      []*messages.Extent // all
-	next         int                // the one being read
-	at           uint64             // within that
-}
-
-func (r *extentReader) Read(p []byte) (int, error) {
-	for r.next < len(r.extents) && r.at == r.extents[r.next].BodyBytes {
-		r.next, r.at = r.next+1, 0
-	}
-	if r.next == len(r.extents) {
-		return 0, io.EOF
-	}
-	to := min(r.extents[r.next].BodyBytes, r.at+uint64(len(p)))
-	out, err := r.client.ReadExtent(r.ctx, r.extents[r.next], r.at, to, p[:0])
-	if model.CodeOf(err) == model.CodeNotFound {
-		// The volume was dropped: its content was moved, in the same extents.
-		if err = r.resolve(); err == nil {
-			out, err = r.client.ReadExtent(r.ctx, r.extents[r.next], r.at, to, p[:0])
-		}
-		if model.CodeOf(err) == model.CodeNotFound {
-			err = model.Errorf(model.CodeUnavailable, "copy",
-				"the content of %s is being moved; try again: %w", r.path, err)
-		}
-	}
-	if err != nil {
-		return 0, err
-	}
-	r.at = to
-	return len(out), nil
-}
-
-// resolve looks up where the extents of the version are now.
-func (r *extentReader) resolve() error {
-	s, err := r.client.stat(r.ctx, &messages.Stat{
-		Header: &messages.Header{CheckedOnly: true}, Tenant: r.tenant, Path: r.path, VersionId: r.id,
-	})
-	if model.CodeOf(err) == model.CodeNotFound {
-		s, err = r.client.statChecked(r.ctx, r.tenant, r.path) // was the file replaced, or deleted?
-	}
-	if err != nil {
-		return err
-	}
-	if s.Row.Version != r.version {
-		return model.Errorf(model.CodeConflict, "copy", "%s was replaced while it was read; try again", r.path).
-			With(model.DetailReason, "source_changed")
-	}
-	extents, err := r.client.Extents(r.ctx, r.tenant, r.path, s.Row)
-	switch {
-	case err != nil:
-		return err
-	case len(extents) != len(r.extents):
-		return model.Errorf(model.CodeInternal, "copy",
-			"version %d of %s has %d extents in place of %d", r.version, r.path, len(extents), len(r.extents))
-	}
-	r.extents = extents
-	return nil
 }
 
 // retierFilesPerCall limits one Retier call. The next call continues from Next.
@@ -281,7 +196,7 @@ func (c *Client) retierOne(
 	}
 	put := rewrite(req.Tenant, path, row, req.Tier)
 	put.IfMatch, put.Versions = true, []uint64{row.Version}
-	put.SameContent = true
+	put.SameContent, put.ByRule = true, req.ByRule
 	if _, err := c.putFrom(ctx, req.Tenant, path, row, put, row.ModifiedUnixMs); err != nil {
 		return err
 	}

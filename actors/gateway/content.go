@@ -229,8 +229,11 @@ func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
 	case model.CodeInsufficientReplicas:
 		o.refusal = err // returned if the deadline passes
 	default:
-		g.fail(ctx, o, err)
-		return false
+		if !hasReason(err, model.ReasonReclaiming) {
+			g.fail(ctx, o, err)
+			return false
+		}
+		o.refusal = err
 	}
 	g.to(ctx, o, needVolume)
 	o.volume = 0
@@ -334,14 +337,14 @@ func (g *Gateway) finishOrRetry(ctx *runtime.Context, o *op, result *messages.Co
 		g.finish(ctx, o, result, nil)
 	case model.CodeOf(err) == model.CodeVolumeSealed && o.content:
 		g.elsewhere(ctx, o)
-	case model.CodeOf(err) == model.CodeOutcomeUnknown && unknownSession(err):
+	case model.CodeOf(err) == model.CodeOutcomeUnknown && hasReason(err, "no_session"):
 		g.sessionLost(ctx)
 	default:
 		g.finish(ctx, o, result, err)
 	}
 }
 
-func unknownSession(err error) bool {
+func hasReason(err error, reason string) bool {
 	var e *model.Error
-	return errors.As(err, &e) && e.Details["reason"] == "no_session"
+	return errors.As(err, &e) && e.Details[model.DetailReason] == reason
 }

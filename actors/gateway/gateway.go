@@ -29,6 +29,7 @@ type Config struct {
 	Announced func(ready bool, reason string)
 	// ShownDirectly, if not nil, returns the applied index of the newest lookup that bypassed this actor.
 	ShownDirectly func() uint64
+	Pins          *Pins // nil: the pins end with this actor
 
 	DefaultBudget time.Duration // timeout of requests that set none
 	QueueBytes    int64         // limit on body bytes, queued and in flight
@@ -91,6 +92,9 @@ type sweepDue struct{}
 
 // New makes the actor.
 func New(cfg Config) *Gateway {
+	if cfg.Pins == nil {
+		cfg.Pins = &Pins{}
+	}
 	return &Gateway{
 		cfg: cfg, ops: make(map[uint64]*op), lanes: make(map[string][]*op), uploads: make(map[uint64]*upload),
 		reads: reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64),
@@ -129,6 +133,10 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 	case *messages.Stat, *messages.ReadManifest, *messages.List, *messages.ClusterStatus, *messages.DescribeVolumes,
 		*messages.FindAffected, *messages.ReadLink:
 		g.onRead(ctx, m)
+	case *messages.UpdatePin:
+		g.onUpdatePin(ctx, m)
+	case *messages.ListPins:
+		g.onListPins(ctx, m)
 	case *messages.BeginReply:
 		g.onBegun(ctx, m)
 	case *messages.AppendRecordsReply:

@@ -10,6 +10,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -58,11 +59,17 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	case *messages.ReadManifest:
 		h, r.item.Kind, err = m.Header, &messages.LookupItem_Manifest{Manifest: m}, checkName(m.Tenant, m.Path)
 	case *messages.List:
-		h, r.item.Kind, err = m.Header, &messages.LookupItem_List{List: m}, checkList(m)
+		h, r.item.Kind, err = m.Header, &messages.LookupItem_List{List: m}, g.checkList(ctx, m)
 	case *messages.ClusterStatus:
 		h, r.item.Kind = m.Header, &messages.LookupItem_Status{Status: m}
 	case *messages.DescribeVolumes:
 		h, r.item.Kind = m.Header, &messages.LookupItem_DescribeVolumes{DescribeVolumes: m}
+		if m.Pin != nil {
+			err = g.cfg.Pins.hold(m.Pin, g.now)
+			r.item.Kind = &messages.LookupItem_DescribeVolumes{
+				DescribeVolumes: &messages.DescribeVolumes{Header: m.Header, Volumes: m.Volumes},
+			}
+		}
 	case *messages.ReadLink:
 		h, r.item.Kind, err = m.Header, &messages.LookupItem_Link{Link: m}, g.checkLinkRead(ctx, m)
 	case *messages.FindAffected:
@@ -107,14 +114,25 @@ func (g *Gateway) checkLinkRead(ctx *runtime.Context, m *messages.ReadLink) erro
 func batchSize(waiting []*read) int {
 	waiting = waiting[:min(len(waiting), maxReadsBatch)]
 	// it may be large, and goes alone
-	at := slices.IndexFunc(waiting, func(r *read) bool { return r.item.GetLink() != nil })
+	at := slices.IndexFunc(waiting, func(r *read) bool {
+		return r.item.GetLink() != nil || r.item.GetList().GetOf() >= messages.List_LIFECYCLE
+	})
 	if at < 0 {
 		return len(waiting)
 	}
 	return max(at, 1)
 }
 
-func checkList(m *messages.List) error {
+func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
+	switch version := g.master.GetCluster().GetClusterVersion(); {
+	case m.Of == messages.List_DUE_MOVES && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
+		return model.Errorf(model.CodeNoMaster, "list", "this node is not the master")
+	case m.Of >= messages.List_LIFECYCLE && version != 0 && version < upgrade.Pins:
+		return model.Errorf(model.CodeConflict, "lifecycle",
+			"lifecycle rules need cluster version %d; upgrade all nodes first", upgrade.Pins)
+	case m.Of == messages.List_DUE_MOVES:
+		return nil
+	}
 	if err := model.CheckTenant(m.Tenant); err != nil {
 		return err
 	}

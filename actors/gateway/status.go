@@ -26,18 +26,18 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		return
 	}
 	s.Leader, s.RaftTerm, s.Capacity = g.master.Node, g.master.EpochTerm, g.master.Capacity
-	s.State = "healthy"
+	s.State, s.Space = "healthy", g.master.Space
 	if !g.serving() {
 		s.State = "no_master"
 	}
-	if s.Ready && g.master.Reason != "" {
+	degraded := s.Ready && g.master.Reason != ""
+	if degraded {
 		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf("%s", g.master.Reason))
 	}
 	accepts := func(c *messages.CapacityReport) bool { return c.AcceptsWrites }
 	if len(s.Capacity) > 0 && !slices.ContainsFunc(s.Capacity, accepts) {
 		s.State = "read_only"
 	}
-	degraded := false
 	if n := g.master.SilentWorkers; n > 0 {
 		degraded = true
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
@@ -61,7 +61,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	// The warnings of the licence say what to do.
 	degraded = degraded || license.EndCostsCopies(s.GetCluster().GetLicense(), license.CountWorkers(s.Workers))
 	degraded = warnOfWorkers(s) || degraded
-	if s.State == "healthy" && allFull(s) {
+	if s.State == "healthy" && g.master.Reason == "" && allFull(s) {
 		degraded = true
 		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(
 			"every disk is nearly full, and only small writes succeed; delete files, or add capacity or a worker"))

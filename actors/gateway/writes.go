@@ -9,6 +9,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/license"
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -22,7 +23,7 @@ func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 		replyPut(g, ctx, o, nil, err)
 		return
 	}
-	o.small = len(o.body) <= smallWriteBytes
+	o.small = o.content && len(o.body) <= smallWriteBytes
 	g.admit(ctx, m.Header, o)
 }
 
@@ -35,6 +36,14 @@ func newPut(m *messages.Put) (*op, error) {
 		return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_PutFile{
 			PutFile: &messages.PutFile{File: o.file, Extents: []*messages.Extent{o.extent}},
 		}}
+	}
+	if shares := m.GetShares(); shares != nil {
+		o.content = false
+		o.build = func(o *op) *messages.Command {
+			return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_PutFile{
+				PutFile: &messages.PutFile{File: o.file, Shares: shares},
+			}}
+		}
 	}
 	return o, checkPut(o.file, key, m.GetBody())
 }
@@ -170,9 +179,18 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	g.admitChecked(ctx, m.Header, o, err)
 }
 
-// onEditVersions changes a versioning rule or one version of a file.
+// onEditVersions changes a versioning rule, lifecycle rules, or one version of a file.
 func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
 	o := &op{reply: replyMutation}
+	if set := m.GetLifecycle(); set != nil {
+		o.lanes = []string{lane(set.Tenant, set.Prefix)}
+		o.build = func(*op) *messages.Command {
+			return &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
+		}
+		g.admitChecked(ctx, m.Header, o, model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)),
+			checkFits("lifecycle", set))
+		return
+	}
 	if rule := m.GetRule(); rule != nil {
 		o.lanes = []string{lane(rule.Tenant, rule.Prefix)}
 		o.build = func(*op) *messages.Command {
@@ -207,11 +225,15 @@ func (g *Gateway) onEditLink(ctx *runtime.Context, m *messages.EditLink) {
 	o.build = func(*op) *messages.Command {
 		return &messages.Command{Kind: &messages.Command_ChangeLink{ChangeLink: m.Change}}
 	}
-	var err error
-	if size := proto.Size(m.Change); size == 0 || size > model.MaxCommandBytes-1024 {
-		err = model.Errorf(model.CodeInvalidArgument, "link", "a change of %d bytes does not fit into the log", size)
+	g.admitChecked(ctx, m.Header, o, checkFits("link", m.Change))
+}
+
+// checkFits refuses a change that is empty, or too large for a log entry.
+func checkFits(op string, change proto.Message) error {
+	if size := proto.Size(change); size == 0 || size > model.MaxCommandBytes-1024 {
+		return model.Errorf(model.CodeInvalidArgument, op, "a change of %d bytes does not fit into the log", size)
 	}
-	g.admitChecked(ctx, m.Header, o, err)
+	return nil
 }
 
 func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, problems ...error) {

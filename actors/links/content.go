@@ -3,9 +3,9 @@ package links
 import (
 	"context"
 	"hash/crc32"
-	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -66,7 +66,7 @@ type reading struct {
 // fill reads the content of a piece. row is the present file at its path, or nil.
 func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages.FileRow) (err error) {
 	if p.Part {
-		if row, err = r.open(ctx, p.Entry, row); err != nil {
+		if row, err = r.open(ctx, p, row); err != nil {
 			return err
 		}
 	}
@@ -77,12 +77,11 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 		return r.failed[row.Extents[0].Volume]
 	}
 	r.room -= p.Length
-	content, err := r.cfg.Cluster.Content(ctx, r.ref.Tenant, p.Entry.Path, row, p.Offset)
-	if p.Body = make([]byte, p.Length); err == nil {
-		_, err = io.ReadFull(content, p.Body)
-	}
-	if err != nil {
-		r.opened.forget(row)
+	p.Body = make([]byte, p.Length)
+	err = r.cfg.Cluster.ReadAt(ctx, r.ref.Tenant, p.Entry.Path, row, p.Offset, p.Body)
+	if err != nil && model.CodeOf(err) != model.CodeUnavailable && model.CodeOf(err) != model.CodeNoMaster &&
+		ctx.Err() == nil {
+		r.opened.replace(ctx, row, nil)
 	}
 	if len(row.Extents) == 1 && model.CodeOf(err) == model.CodeUnavailable {
 		r.failed[row.Extents[0].Volume] = err
@@ -91,58 +90,77 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 	return err
 }
 
-// open returns the row of a large file with all its extents. It remembers the row, so that the manifest is read once,
-// and so that a transfer can end although the file is replaced, as long as compaction has not freed its content.
-func (r *reading) open(
-	ctx context.Context, wanted *messages.LinkEntry, now *messages.FileRow,
-) (*messages.FileRow, error) {
-	if row := r.opened.find(r.ref.Id, wanted); row != nil || !link.HasContent(now, wanted) {
-		return row, nil
+// lingerFor is how long a file stays pinned after its last part was read, for parts that are sent again.
+const lingerFor = 20 * time.Second
+
+// open returns the row of the large file of a part, with all its extents. It pins and remembers the row, so that a
+// transfer can end although the file is replaced.
+func (r *reading) open(ctx context.Context, p *messages.LinkPiece, now *messages.FileRow) (*messages.FileRow, error) {
+	f := r.opened.find(r.ref.Id, p.Entry)
+	if f == nil {
+		if !link.HasContent(now, p.Entry) {
+			return nil, nil
+		}
+		extents, err := r.cfg.Cluster.Extents(ctx, r.ref.Tenant, p.Entry.Path, now)
+		if err != nil {
+			return nil, err
+		}
+		f = &openFile{row: proto.CloneOf(now)}
+		f.row.Extents, f.row.Manifest = extents, 0
+		if f.pin, err = r.cfg.Cluster.Pin(ctx, messages.PinKind_PIN_LINK, r.ref.Tenant, p.Entry.Path, extents); err != nil {
+			return nil, err
+		}
+		r.opened.replace(ctx, f.row, f)
 	}
-	extents, err := r.cfg.Cluster.Extents(ctx, r.ref.Tenant, wanted.Path, now)
-	if err != nil {
-		return nil, err
+	if f.pin.Renew(ctx); p.Offset+p.Length >= f.row.SizeBytes {
+		f.pin.Release(ctx, lingerFor)
 	}
-	row := proto.CloneOf(now)
-	row.Extents, row.Manifest = extents, 0
-	r.opened.add(row)
-	return row, nil
+	return f.row, nil
 }
 
-// openFiles holds the rows of the large files that were read last.
+// openFiles holds the large files that were read last.
 type openFiles struct {
-	mu   sync.Mutex
-	rows []*messages.FileRow
+	mu    sync.Mutex
+	files []*openFile
 }
 
-const maxOpenFiles = 16
+type openFile struct {
+	row *messages.FileRow
+	pin model.Pin
+}
 
-// find returns the row with the content of an entry, or nil. It marks the row as used last.
-func (o *openFiles) find(linkID uint64, wanted *messages.LinkEntry) *messages.FileRow {
+const maxOpenFiles = 64
+
+// find returns the file with the content of an entry, or nil. It marks the file as used last.
+func (o *openFiles) find(linkID uint64, wanted *messages.LinkEntry) *openFile {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for i, row := range o.rows {
-		if row.LinkStamp.Link == linkID && link.HasContent(row, wanted) {
-			o.rows = append(slices.Delete(o.rows, i, i+1), row)
-			return row
+	for i, f := range o.files {
+		if f.row.LinkStamp.Link == linkID && link.HasContent(f.row, wanted) {
+			o.files = append(slices.Delete(o.files, i, i+1), f)
+			return f
 		}
 	}
 	return nil
 }
 
-func (o *openFiles) add(row *messages.FileRow) {
-	o.forget(row)
+// replace closes the file with the content of a row, and adds next unless that is nil. If there are too many files
+// then, it closes the one that was used least recently.
+func (o *openFiles) replace(ctx context.Context, row *messages.FileRow, next *openFile) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.rows = append(slices.Delete(o.rows, 0, max(0, len(o.rows)+1-maxOpenFiles)), row)
-}
-
-func (o *openFiles) forget(row *messages.FileRow) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.rows = slices.DeleteFunc(o.rows, func(r *messages.FileRow) bool {
-		return r.LinkStamp.Content == row.LinkStamp.Content
-	})
+	i := slices.IndexFunc(o.files, func(f *openFile) bool { return f.row.LinkStamp.Content == row.LinkStamp.Content })
+	if next != nil {
+		o.files = append(o.files, next)
+	}
+	var closed *openFile
+	if i >= 0 || len(o.files) > maxOpenFiles {
+		i = max(i, 0)
+		closed, o.files = o.files[i], slices.Concat(o.files[:i], o.files[i+1:])
+	}
+	o.mu.Unlock()
+	if closed != nil {
+		closed.pin.Release(ctx, 0)
+	}
 }
 
 // store writes pieces into this cluster, each as durably as its tier says, and returns the error of each.

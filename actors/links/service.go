@@ -2,7 +2,6 @@ package links
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -24,7 +23,8 @@ type Cluster interface {
 	) (*messages.LinkPage, error)
 	ChangeLink(ctx context.Context, change *messages.ChangeLink) (*messages.CommandResult, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
-	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error)
+	ReadAt(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64, buf []byte) error
+	Pin(ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent) (model.Pin, error)
 	PutGroup(ctx context.Context, puts []*messages.Put) ([]*messages.PutReply, error)
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)

@@ -192,8 +192,8 @@ func (b *base) apply(e *messages.LogEntry) error {
 	for _, x := range cmd.GetStageExtents().GetExtents() {
 		b.seen[recordPlace{x.Volume, x.Offset}] = true
 	}
-	for _, m := range cmd.GetMoveExtents().GetMoves() {
-		b.seen[recordPlace{m.GetTo().GetVolume(), m.GetTo().GetOffset()}] = true
+	for _, x := range cmd.MovedTo() {
+		b.seen[recordPlace{x.GetVolume(), x.GetOffset()}] = true
 	}
 	_, err := b.cat.Apply(e.Index, cmd)
 	return err

@@ -22,8 +22,7 @@ func movedSince(fs vfs.FS, cat *catalog.Catalog, from uint64) (movedContent, err
 		}
 	}
 	return out, eachEntry(fs, from, math.MaxUint64, func(e *wal.Entry) error {
-		for _, m := range commandOf(e).GetMoveExtents().GetMoves() {
-			to := m.GetTo()
+		for _, to := range commandOf(e).MovedTo() {
 			if at, known := out[to.GetVolume()]; !known || to.GetOffset() < at {
 				out[to.GetVolume()] = to.GetOffset()
 			}

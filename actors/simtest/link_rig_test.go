@@ -109,8 +109,8 @@ func (s *site) boot(h *host, rt runtime.Runtime) error {
 	// Without Node the edge reads local copies through the worker, too, and not on a goroutine with a real timer.
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
-		StepTimeout: 5 * time.Second,
-		Worker:      func(node model.NodeID) *actor.PID { return rt.Peer(node, actors.WorkerPath) },
+		StepTimeout: 5 * time.Second, Now: c.Now,
+		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, actors.WorkerPath) },
 	})
 	n.links = links.New(links.Config{
 		Cluster: n.edge, Env: c, Log: rt.Log(), PieceBytes: pieceBytes,

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -12,32 +13,37 @@ type Catalog struct {
 	ix      kv.Index
 	hash    multiset
 	applied uint64
-	halted  error
-	batch   bool
-	found   bool   // during ApplyFound
-	knows   uint32 // newest cluster version of this program
+	// applying is the index of the entry that is being applied.
+	applying uint64
+	halted   error
+	batch    bool
+	found    bool   // during ApplyFound
+	knows    uint32 // newest cluster version of this program
 
-	cluster  *messages.ClusterRow // never changed in place; nil before bootstrap
-	workers  map[string]*messages.WorkerRow
-	nodes    []string          // of workers
-	ordered  bool              // nodes is sorted
-	raftIDs  map[uint64]string // node by Raft id
-	labels   map[string]int    // workers that have not left, by datacenter
-	volumes  map[uint64]*volume
-	order    []uint64 // ids of volumes, ascending
-	tenants  map[string]*tenant
-	sessions map[uint64]*session
-	uploads  map[uint64]*upload
-	jobs     map[uint64]*messages.JobRow // never changed in place
-	garbage  int                         // rows under prefixGarbage
-	lostAt   uint64                      // log index of the newest lost range
-	limited  map[string]bool             // tenants with a limit
-	survey   *survey                     // the survey under way, or nil; not part of the state
-	byTier   tierUse
-	rules    map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
-	links    []*linkEnd                                    // by name
-	expiry   *messages.ExpiryRow
-	event    *messages.EventRow // the newest, or nil
+	cluster       *messages.ClusterRow // never changed in place; nil before bootstrap
+	workers       map[string]*messages.WorkerRow
+	nodes         []string          // of workers
+	ordered       bool              // nodes is sorted
+	raftIDs       map[uint64]string // node by Raft id
+	labels        map[string]int    // workers that have not left, by datacenter
+	volumes       map[uint64]*volume
+	order         []uint64 // ids of volumes, ascending
+	tenants       map[string]*tenant
+	sessions      map[uint64]*session
+	uploads       map[uint64]*upload
+	jobs          map[uint64]*messages.JobRow // never changed in place
+	garbage       int                         // rows under prefixGarbage
+	lostAt        uint64                      // log index of the newest lost range
+	limited       map[string]bool             // tenants with a limit
+	survey        *survey                     // the survey under way, or nil; not part of the state
+	byTier        tierUse
+	rules         map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
+	links         []*linkEnd                                    // by name
+	expiry        *messages.ExpiryRow
+	expiryChanged bool                       // the row in the index is behind
+	lifecycle     map[string]lifecycle.Rules // by tenant
+	scans         int                        // rows under prefixScan
+	event         *messages.EventRow         // the newest, or nil
 	// removedAt is the index of the newest command that deleted or renamed a client's file, or the index at which this
 	// catalog was loaded. It is not part of the state.
 	removedAt uint64
@@ -51,13 +57,15 @@ type Catalog struct {
 	dirty   []cachedRow
 	buf     []byte           // for encoding
 	scratch []byte           // for decoding
+	records []record         // for account
 	file    messages.FileRow // for encoding
 }
 
 // entry is a command with its log index.
 type entry struct {
-	index uint64
-	cmd   *messages.Command
+	index  uint64
+	cmd    *messages.Command
+	byRule bool // cmd stands for a deletion by a lifecycle rule
 }
 
 // Apply applies the entry at a log index, which must be above Applied. A command that is not allowed returns a result
@@ -77,6 +85,7 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 		c.Begin()
 		defer c.End()
 	}
+	c.tick(cmd)
 	res := c.admit(entry{index: index, cmd: cmd})
 	if err := c.passed(index); err != nil {
 		return nil, err
@@ -102,6 +111,7 @@ func (c *Catalog) checkIndex(index uint64) error {
 	if c.halted == nil && index <= c.applied {
 		c.halt(model.CodeInternal, "entry %d was given to the catalog, which is at %d already", index, c.applied)
 	}
+	c.applying = index
 	return c.halted
 }
 
@@ -232,6 +242,8 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 		return c.retireVolume(e, k.RetireVolume)
 	case *messages.Command_MoveExtents:
 		return c.moveExtents(k.MoveExtents)
+	case *messages.Command_MoveRecord:
+		return c.moveRecord(k.MoveRecord)
 	case *messages.Command_DropVolume:
 		return c.dropVolume(k.DropVolume)
 	case *messages.Command_CheckStateHash:
@@ -250,6 +262,12 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 		return c.raiseVersion(e, k.RaiseVersion)
 	case *messages.Command_SetVersioning:
 		return c.setVersioning(e, k.SetVersioning)
+	case *messages.Command_SetLifecycle:
+		return c.setLifecycle(e, k.SetLifecycle)
+	case *messages.Command_Evict:
+		return c.evict(e, k.Evict)
+	case *messages.Command_SetPin:
+		return c.setPin(e, k.SetPin)
 	case *messages.Command_ChangeLink:
 		return c.changeLink(e, k.ChangeLink)
 	case *messages.Command_SetQuota:

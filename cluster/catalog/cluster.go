@@ -186,7 +186,10 @@ func (c *Catalog) raiseVersion(e entry, raise *messages.RaiseVersion) *messages.
 	if len(row.TermStarts) == 0 { // version 1 has no term starts
 		row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: row.Term, Index: e.index})
 	}
-	c.setCluster(row)
+	converts := !c.since(upgrade.Pins) && version >= upgrade.Pins
+	if c.setCluster(row); converts {
+		c.beginAccount(e)
+	}
 	c.record(e, messages.EventRow_VERSION_RAISED, &event{Number: uint64(version)})
 	return &messages.CommandResult{Version: e.index, Created: true}
 }

@@ -111,7 +111,7 @@ func (c *Catalog) composeParts(
 	return parts, nil
 }
 
-// takeParts gives the extents of the parts to a file row: few inline, many in a manifest. Live bytes do not change.
+// takeParts gives the extents of the parts to a file row: few inline, many in a manifest.
 func (c *Catalog) takeParts(id uint64, row *messages.FileRow, parts []composePart) {
 	if len(parts) == 1 { // the manifest can stay as it is
 		row.Extents, row.Manifest, row.ManifestExtents =

@@ -7,44 +7,232 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
-// The master logs an Expire at least each maxStepMs while anything can expire, and more often for short limits.
+// The expiry clock counts the time for which the cluster has had a master, on the masters' monotonic clocks. Every
+// command carries it. A wrong date therefore expires nothing, and a failover loses only the time since the last entry.
 const (
 	minStepMs = 1_000
-	maxStepMs = 30_000
-	// orphanSeconds is how long a part stays whose upload has no record. A node that makes lost changes again may store
-	// the parts before the record.
-	orphanSeconds = 600
+	// maxStepMs bounds the time between two log entries while something will expire, and idleStepMs at other times.
+	maxStepMs  = 30_000
+	idleStepMs = 600_000
+	// reportEveryMs is the least time between two events about what the rules have removed.
+	reportEveryMs = 60_000
 )
 
-// ExpireAfter returns how long the master should wait between two Expire commands, or 0 if none is needed.
+// Expiry returns a copy of the expiry row.
+func (c *Catalog) Expiry() *messages.ExpiryRow { return proto.CloneOf(c.expiry) }
+
+// Evictable reports whether a lifecycle rule allows to evict some file.
+func (c *Catalog) Evictable() bool { return c.has(dueEvict) }
+
+// tick advances the expiry clock to the time of a command. A hash check needs the state of the entry before it.
+func (c *Catalog) tick(cmd *messages.Command) {
+	if cmd.RunningMs > c.expiry.RunningMs && cmd.GetCheckStateHash() == nil && c.since(upgrade.Pins) {
+		c.expiry.RunningMs, c.expiryChanged = min(cmd.RunningMs, 1<<60), true
+	}
+}
+
+// born returns AgesFromMs for a file that is stored now.
+func (c *Catalog) born() uint64 {
+	if c.since(upgrade.Pins) {
+		return c.expiry.RunningMs
+	}
+	return 0
+}
+
+// ExpireAfter returns how far the expiry clock may advance before the master must log an Expire, or 0 if none is
+// needed.
 func (c *Catalog) ExpireAfter() time.Duration {
-	if c.expiry.Cursor != "" {
-		return minStepMs * time.Millisecond
+	if !c.since(upgrade.Pins) {
+		return c.expireAfterV4()
 	}
-	return time.Duration(c.expiry.StepMs) * time.Millisecond
-}
-
-// stepFor returns the step of the expiry clock that suits a limit. The limit 0 means never.
-func stepFor(limitSeconds uint64) uint64 {
-	if limitSeconds == 0 {
-		return maxStepMs
+	if c.expiryBusy() {
+		return time.Millisecond
 	}
-	return max(minStepMs, min(limitSeconds, maxStepMs/100)*100)
+	x, wait := c.expiry, uint64(idleStepMs)
+	if len(c.links) > 0 || len(c.rules) > 0 { // tombstones age, and moments need the master's date
+		wait = maxStepMs
+	}
+	// A deadline is approached in steps, or frequent failovers would postpone it for ever.
+	by := func(at uint64) {
+		left := at - min(at, x.RunningMs)
+		wait = min(wait, max(minStepMs, min(left/10, maxStepMs)))
+	}
+	for _, kind := range []string{dueRemove, dueMove} {
+		key, _ := c.seek(kind + hex(x.RunningMs+1, 16))
+		if at, _, ok := parseDeadline(key, kind); ok {
+			by(at)
+		}
+	}
+	for _, pin := range c.cluster.Pins {
+		by(pin.ExpiresAtMs)
+	}
+	if !proto.Equal(x.Totals, x.Reported) {
+		by(x.ReportedMs + reportEveryMs)
+	}
+	return time.Duration(wait) * time.Millisecond
 }
 
-// expireWithin starts the expiry clock, with steps that are small enough for a limit.
-func (c *Catalog) expireWithin(limitSeconds uint64) {
-	c.expiry.StepMs = min(cmp.Or(c.expiry.StepMs, maxStepMs), stepFor(limitSeconds))
-	c.setRow(keyExpiry, c.expiry)
+// expiryBusy reports whether an Expire has work to do now.
+func (c *Catalog) expiryBusy() bool {
+	key, _ := c.seek(dueRemove)
+	at, _, _ := parseDeadline(key, dueRemove)
+	x := c.expiry
+	return c.due(at) || c.scans > 0 || c.garbage > 0 || x.UnindexedFrom != "" || x.Cursor != "" || x.Unlinked
 }
 
-// agesFrom returns the highest time to which the next Expire can advance the clock. That Expire also counts time that
-// has passed already, so a row that begins to age now counts from there, and never expires early.
-func (c *Catalog) agesFrom() uint64 { return c.expiry.RunningMs + 2*c.expiry.StepMs }
+// expire does a bounded part of each kind of work that is due.
+func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResult {
+	if !c.since(upgrade.Pins) {
+		return c.expireV4(e, expire)
+	}
+	c.expiryChanged = true
+	c.indexRows(2 * expiryRowsPerEntry)
+	c.scanRows(expiryRowsPerEntry)
+	c.expireRows(e)
+	c.expirePins()
+	c.expireLinkRows()
+	c.reportRemovals(e)
+	res := &messages.CommandResult{Version: e.index}
+	if c.expiryBusy() {
+		res.Id = 1
+	}
+	return res
+}
+
+// expireRows removes files, old versions and uploads whose time has come.
+func (c *Catalog) expireRows(e entry) {
+	gaps := map[string][]*gap{}
+	for range expiryRowsPerEntry {
+		key, _ := c.seek(dueRemove)
+		at, owner, _ := parseDeadline(key, dueRemove)
+		if !c.due(at) {
+			break
+		}
+		tenant, path := SplitFileKey(owner[len(prefixFile):])
+		switch row := c.fileAt(owner); {
+		case !c.due(c.plan(tenant, path, row).RemoveAt):
+			c.remove(key)
+			c.schedule(owner)
+		case row.Old():
+			gaps[tenant] = append(gaps[tenant], gapOf(path, row))
+			c.dropRow(tenant, path, row)
+			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
+		case model.InRecordsDir(path):
+			c.noteRemoval(e, tenant)
+			c.dropRow(tenant, path, row)
+			if strings.HasPrefix(path, model.UploadsDir) {
+				c.totals().Uploads++
+			}
+		default:
+			c.deleteByRule(e, tenant, path)
+			c.totals().Expired = c.totals().Expired.Plus(1, row.SizeBytes)
+		}
+	}
+	for _, tenant := range slices.Sorted(maps.Keys(gaps)) {
+		c.addGaps(tenant, gaps[tenant])
+	}
+}
+
+// deleteByRule deletes a current file as a client's command would, with a delete marker and a change for its link.
+func (c *Catalog) deleteByRule(e entry, tenant, path string) {
+	c.dispatchLinked(entry{index: e.index, byRule: true, cmd: &messages.Command{
+		ProposedUnixMs: e.cmd.ProposedUnixMs,
+		Kind:           &messages.Command_DeleteFile{DeleteFile: &messages.DeleteFile{Tenant: tenant, Path: path}},
+	}})
+}
+
+// expireLinkRows continues the round over the tombstones of links and the rows of removed links.
+func (c *Catalog) expireLinkRows() {
+	x := c.expiry
+	if x.Cursor == "" {
+		x.Cursor, x.Unlinked = prefixLinked, false
+	}
+	for range expiryRowsPerEntry {
+		key, _ := c.seek(x.Cursor)
+		if !strings.HasPrefix(key, prefixLinked) {
+			x.Cursor = ""
+			return
+		}
+		c.expireLinked(key)
+	}
+}
+
+// evict deletes the oldest files that a rule allows to evict and that have bytes on a worker in need of space.
+func (c *Catalog) evict(e entry, evict *messages.Evict) *messages.CommandResult {
+	needs := map[string]uint64{}
+	for _, need := range evict.GetNeeds() {
+		needs[need.GetNode()] = need.GetBytes()
+	}
+	res, next := &messages.CommandResult{Version: e.index}, max(evict.GetAfter(), dueEvict)
+	for rows := 0; len(needs) > 0; rows++ {
+		key, _ := c.seek(next)
+		_, owner, ok := parseDeadline(key, dueEvict)
+		if !ok {
+			break
+		}
+		if rows == expiryRowsPerEntry {
+			res.Details = map[string]string{"next": key}
+			break
+		}
+		next = key + "\x00"
+		tenant, path := SplitFileKey(owner[len(prefixFile):])
+		if row := c.fileAt(owner); c.plan(tenant, path, row).EvictRank != 0 && c.relieves(row, needs) {
+			c.deleteByRule(e, tenant, path)
+			c.totals().Evicted = c.totals().Evicted.Plus(1, row.SizeBytes)
+			res.Id++
+		}
+	}
+	c.reportRemovals(e)
+	return res
+}
+
+// relieves reports whether a file has bytes on workers that need space, and subtracts them from their needs.
+func (c *Catalog) relieves(row *messages.FileRow, needs map[string]uint64) (some bool) {
+	for _, e := range c.Extents(row) {
+		for _, m := range c.volumes[e.Volume].row.Members {
+			need, short := needs[m.Node]
+			if some = some || short; need > e.RecordBytes {
+				needs[m.Node] -= e.RecordBytes
+			} else {
+				delete(needs, m.Node)
+			}
+		}
+	}
+	return some
+}
+
+// totals returns the counts of what the rules have removed, for a change.
+func (c *Catalog) totals() *messages.LifecycleTotals {
+	c.expiry.Totals, c.expiryChanged = cmp.Or(c.expiry.Totals, &messages.LifecycleTotals{}), true
+	return c.expiry.Totals
+}
+
+// reportRemovals records events for what the rules have removed since the last such events.
+func (c *Catalog) reportRemovals(e entry) {
+	x := c.expiry
+	if proto.Equal(x.Totals, x.Reported) || x.Reported != nil && x.RunningMs < x.ReportedMs+reportEveryMs {
+		return
+	}
+	since := func(now, then *messages.FileCount) *messages.FileCount {
+		return now.Plus(-then.GetFiles(), -then.GetBytes())
+	}
+	expired, versions := since(x.Totals.Expired, x.Reported.GetExpired()), since(x.Totals.Versions,
+		x.Reported.GetVersions())
+	if expired.Files+versions.Files > 0 {
+		c.record(e, messages.EventRow_FILES_EXPIRED, &event{Files: expired, Number: versions.Files})
+	}
+	if evicted := since(x.Totals.Evicted, x.Reported.GetEvicted()); evicted.Files > 0 {
+		c.record(e, messages.EventRow_FILES_EVICTED, &event{Files: evicted})
+	}
+	x.Reported, x.ReportedMs, c.expiryChanged = proto.CloneOf(x.Totals), x.RunningMs, true
+}
 
 // older reports whether a row has aged beyond a limit. The limit 0 means never.
 func (c *Catalog) older(row *messages.FileRow, limitSeconds uint64) bool {
@@ -69,106 +257,11 @@ func (c *Catalog) noteUpload(file *messages.FileAttributes, row *messages.FileRo
 	if path == "" || !c.since(3) {
 		return
 	}
-	c.expiry.Uploads = true
+	c.expiry.Uploads = !c.since(upgrade.Pins)
 	c.expireWithin(c.cluster.GetSettings().GetUploadExpirySeconds())
 	row.AgesFromMs = c.agesFrom()
 	if record := c.fileAt(fileKey(file.Tenant, path)); record != nil {
 		record.AgesFromMs = row.AgesFromMs
 		c.setRow(fileKey(file.Tenant, path), record)
-	}
-}
-
-// expire advances the expiry clock and continues the round over all tombstones, uploads and old versions.
-func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResult {
-	x := c.expiry
-	x.RunningMs += min(expire.GetElapsedMs(), 2*x.StepMs)
-	x.Cursor = cmp.Or(x.Cursor, prefixLinked) // these rows lie just before those of files
-	res := &messages.CommandResult{Version: e.index}
-	gaps := map[string][]*gap{}
-	for range expiryRowsPerEntry {
-		key, _ := c.seek(x.Cursor)
-		if strings.HasPrefix(key, prefixLinked) {
-			res.Id += c.expireLinked(key)
-			continue
-		}
-		if !strings.HasPrefix(key, prefixFile) {
-			c.endExpiryRound()
-			break
-		}
-		row := c.fileAt(key)
-		tenant, path := SplitFileKey(key[len(prefixFile):])
-		expired, skipTo := c.rowExpired(tenant, path, row)
-		if x.Cursor = max(key+"\x00", skipTo); !expired {
-			continue
-		}
-		if row.Old() {
-			gaps[tenant] = append(gaps[tenant], gapOf(path, row))
-		} else {
-			c.noteRemoval(e, tenant)
-		}
-		c.dropRow(tenant, path, row)
-		res.Id++
-	}
-	for _, tenant := range slices.Sorted(maps.Keys(gaps)) {
-		c.addGaps(tenant, gaps[tenant])
-	}
-	c.setRow(keyExpiry, x)
-	return res
-}
-
-// rowExpired reports whether a row has expired. skipTo is a key before which no further row can expire, or "".
-func (c *Catalog) rowExpired(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
-	record, limit := recordOf(path), c.cluster.GetSettings().GetUploadExpirySeconds()
-	switch {
-	case row.Old():
-		return c.versionExpired(tenant, path, row)
-	case record == "" && path < model.PartsDir:
-		return false, fileKey(tenant, model.PartsDir)
-	case record == "" && path < model.UploadsDir:
-		return false, fileKey(tenant, model.UploadsDir)
-	case record == "" || row == nil:
-		return false, fileKey(tenant, oldBegin)
-	}
-	c.expiry.Uploads = true
-	if record == path {
-		return c.older(row, limit), ""
-	}
-	if _, open := c.ix.Get(fileKey(tenant, record)); open {
-		return false, fileKey(tenant, pastDirectory(model.PartsDir+record[len(model.UploadsDir):]+"/"))
-	}
-	return c.older(row, min(cmp.Or(limit, orphanSeconds), orphanSeconds)), ""
-}
-
-// versionExpired is rowExpired for an old version. A delete marker stays until it hides nothing any more.
-func (c *Catalog) versionExpired(tenant, path string, row *messages.FileRow) (expired bool, skipTo string) {
-	rule := c.ruleFor(tenant, path)
-	if rule.KeepSeconds != 0 {
-		return c.older(row, rule.KeepSeconds) &&
-			(!row.DeleteMarker || c.before(tenant, path, row.VersionID()) == nil), ""
-	}
-	next := pastDirectory(rule.Prefix)
-	if key, _ := c.seek(ruleKey(tenant, path)); strings.HasPrefix(key, ruleKey(tenant, rule.Prefix)) {
-		next = key[len(ruleKey(tenant, "")):] // a directory below has a rule of its own
-	}
-	return false, fileKey(tenant, oldBegin+next)
-}
-
-// pastDirectory returns the first string after all paths in a directory that ends with "/".
-func pastDirectory(dir string) string { return dir[:len(dir)-1] + "0" }
-
-// endExpiryRound chooses the step of the next round, and stops the clock if nothing can expire.
-func (c *Catalog) endExpiryRound() {
-	x := c.expiry
-	x.Cursor, x.StepMs = "", 0
-	if x.Unlinked || len(c.links) > 0 {
-		x.StepMs, x.Unlinked = maxStepMs, false
-	}
-	if x.Uploads {
-		x.StepMs, x.Uploads = stepFor(c.cluster.GetSettings().GetUploadExpirySeconds()), false
-	}
-	for _, rules := range c.rules { // a minimum: the order does not matter
-		for _, rule := range rules { // the same
-			x.StepMs = min(cmp.Or(x.StepMs, maxStepMs), stepFor(rule.KeepSeconds))
-		}
 	}
 }

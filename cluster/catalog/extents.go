@@ -78,30 +78,6 @@ func checkExtent(row *messages.VolumeRow, e *messages.Extent, tier uint32) *mess
 	return nil
 }
 
-// retain counts extents to which a file or an upload now refers.
-func (c *Catalog) retain(extents []*messages.Extent) {
-	for _, e := range extents {
-		v := c.volumes[e.Volume]
-		v.row.LiveBytes += int64(e.RecordBytes)
-		v.row.CommittedEnd = max(v.row.CommittedEnd, e.Offset+e.RecordBytes)
-		c.changed(v)
-	}
-}
-
-// release counts extents to which nothing refers any more.
-func (c *Catalog) release(extents []*messages.Extent) {
-	for _, e := range extents {
-		v := c.volumes[e.Volume]
-		if v == nil || v.row.LiveBytes < int64(e.RecordBytes) {
-			c.halt(model.CodeCorrupt,
-				"volume %d has fewer live bytes than the record at %d that is released", e.Volume, e.Offset)
-			return
-		}
-		v.row.LiveBytes -= int64(e.RecordBytes)
-		c.changed(v)
-	}
-}
-
 // writeManifest appends extents to a manifest that has `from` extents so far.
 func (c *Catalog) writeManifest(id, from uint64, extents []*messages.Extent) {
 	for len(extents) > 0 {

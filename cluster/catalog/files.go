@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -43,6 +44,9 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 	if refused := c.checkReplace(file, old, 0); refused != nil {
 		return refused
 	}
+	if put.Shares != nil {
+		return c.putShared(e, put, old)
+	}
 	held, refused := c.checkExtents(put.Extents, file.Tier)
 	if refused != nil {
 		return refused
@@ -50,7 +54,6 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 	if held != file.SizeBytes {
 		return refuse("size_mismatch", "size_bytes", decimal(file.SizeBytes), "held_bytes", decimal(held))
 	}
-	c.retain(put.Extents)
 	row := c.newRow(e, file)
 	if len(put.Extents) <= MaxInlineExtents {
 		row.Extents = put.Extents
@@ -59,6 +62,23 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 		c.writeManifest(e.index, 0, put.Extents)
 	}
 	return c.replaceFile(e, file, key, old, row)
+}
+
+// putShared stores a copy that refers to the records of its source. The caller has checked what it replaces.
+func (c *Catalog) putShared(e entry, put *messages.PutFile, old *messages.FileRow) *messages.CommandResult {
+	file := put.File
+	source := c.Version(file.Tenant, put.Shares.Path, put.Shares.VersionId)
+	switch {
+	case source == nil || source.DeleteMarker || source.Tier != file.Tier || source.SizeBytes != file.SizeBytes ||
+		source.Crc32C != file.Crc32C:
+		return refuse("source_changed", "current_version", decimal(source.GetVersion()))
+	case len(put.Extents) > 0:
+		return badField("extents")
+	}
+	row := c.newRow(e, file)
+	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents
+	c.share(row, e.index)
+	return c.replaceFile(e, file, fileKey(file.Tenant, file.Path), old, row)
 }
 
 // deleteFile removes a file and releases its extents.
@@ -114,7 +134,7 @@ func (c *Catalog) moveFile(e entry, move *messages.MoveFile) *messages.CommandRe
 	if c.ruleFor(move.Tenant, move.From) != nil || c.ruleFor(move.Tenant, move.To) != nil {
 		return c.moveVersioned(e, move, row, old)
 	}
-	renew(row, e.index)
+	c.renew(row, e.index)
 	c.remove(from)
 	c.noteRemoval(e, move.Tenant)
 	c.setRow(to, row)
@@ -134,6 +154,9 @@ func (c *Catalog) checkReplace(
 		return refused
 	}
 	if refused := c.checkSource(file); refused != nil {
+		return refused
+	}
+	if refused := c.checkDueMove(file, old); refused != nil {
 		return refused
 	}
 	if refused := c.checkRequestedTier(file); refused != nil {
@@ -161,7 +184,7 @@ func (c *Catalog) checkQuota(name string, more int64) *messages.CommandResult {
 func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileRow {
 	row := &c.file
 	row.Reset()
-	row.Version = e.index
+	row.Version, row.AgesFromMs = e.index, c.born()
 	row.SetAttributes(file)
 	if charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
 		row.ChargedBytes = uint64(charge)
@@ -179,6 +202,9 @@ func (c *Catalog) replaceFile(
 ) *messages.CommandResult {
 	if sameContent(file, old) && file.LinkStamp == nil {
 		row.Meta = old.Meta // its tags may have changed while the content was copied
+	}
+	if sameContent(file, old) && c.since(upgrade.Pins) {
+		row.AgesFromMs = old.AgesFromMs
 	}
 	switch {
 	case c.ruleFor(file.Tenant, file.Path) == nil:
@@ -226,9 +252,8 @@ func (c *Catalog) charge(name string, row, old *messages.FileRow) {
 	c.forgetEmpty(cached)
 }
 
-// releaseFile releases the content of a file.
+// releaseFile makes garbage of the manifest of a row that is removed or replaced.
 func (c *Catalog) releaseFile(row *messages.FileRow) {
-	c.release(row.Extents)
 	if row.Manifest != 0 {
 		c.discard(row.Manifest)
 	}

@@ -43,14 +43,11 @@ func (c *Catalog) firstGarbage() (id uint64, next uint32, ok bool) {
 // sweepManifest releases rows of one manifest and returns the remaining budget.
 func (c *Catalog) sweepManifest(id uint64, next uint32, budget int) int {
 	for ; budget > 0; budget-- {
-		extents := c.chunk(id, next)
-		if extents == nil {
+		if !c.remove(manifestKey(id, next)) {
 			c.remove(idKey(prefixGarbage, id))
 			c.garbage--
 			return budget
 		}
-		c.release(extents)
-		c.remove(manifestKey(id, next))
 		next++
 	}
 	c.set(idKey(prefixGarbage, id), hex(uint64(next), 8))

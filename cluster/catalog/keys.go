@@ -30,6 +30,11 @@ const (
 	prefixUpload      = "u/"
 	prefixVolume      = "v/"
 	prefixWorker      = "w/"
+	prefixLifecycle   = "o/"
+	prefixReference   = "r/"
+	prefixDeadline    = "d/"
+	prefixSchedule    = "k/"
+	prefixScan        = "z/"
 	prefixEvent       = "y/"
 )
 
@@ -52,8 +57,9 @@ func agePrefix(tenant string, batch bool) string {
 	return prefixAge + tenant + "\x00"
 }
 
-func ruleKey(tenant, prefix string) string { return prefixRule + tenant + "\x00" + prefix }
-func nullKey(tenant, path string) string   { return prefixNull + tenant + "\x00" + path }
+func ruleKey(tenant, prefix string) string      { return prefixRule + tenant + "\x00" + prefix }
+func lifecycleKey(tenant, prefix string) string { return prefixLifecycle + tenant + "\x00" + prefix }
+func nullKey(tenant, path string) string        { return prefixNull + tenant + "\x00" + path }
 
 // Old versions are file rows, so quotas, compaction and checks treat them as files. Their keys follow those of the
 // tenant's current files, by path, and for each path newest first.

@@ -34,6 +34,8 @@ const (
 	MaxIdempotencyKeysPerTenant = 1 << 20
 	// MaxRulesPerTenant bounds the versioning rules of a tenant.
 	MaxRulesPerTenant = 1_000
+	// MaxBackupPins bounds the backups that are kept restorable.
+	MaxBackupPins = 256
 	// expiryRowsPerEntry bounds the rows that one Expire reads.
 	expiryRowsPerEntry = 1_000
 	// garbageChunksPerEntry bounds the manifest rows that one entry releases.

@@ -95,8 +95,8 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
 	stamp := link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs)
-	if old.Stamp != nil && link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs()) {
-		// another tier or other tags must not undo a write
+	if old.Stamp != nil && (e.byRule || link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs())) {
+		// another tier, other tags or an expiry must not undo a write
 		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1
 	}
 	c.stampPath(e, l, old.Path, row, stamp)
@@ -191,6 +191,7 @@ func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
 	if p != nil {
 		c.remove(l.pendingKey(path))
 		c.remove(l.queueKey(p))
+		c.schedule(fileKey(l.row.Scope.Tenant, path))
 		l.row.Queues[p.Queue].Files--
 		l.row.Queues[p.Queue].Bytes -= p.Bytes
 		c.touch(l)

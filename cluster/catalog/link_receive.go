@@ -57,7 +57,7 @@ func (c *Catalog) checkRoom(l *linkEnd, incoming, local *messages.LinkEntry, cha
 func (c *Catalog) received(e entry, l *linkEnd, incoming, local *messages.LinkEntry, manifest uint64) {
 	if link.Conflicts(incoming, local) {
 		tenant, path := l.row.Scope.Tenant, link.ConflictPath(l.row.Scope.Name, local.Path, e.index)
-		renew(local.Row, e.index)
+		c.renew(local.Row, e.index)
 		c.share(local.Row, manifest)
 		c.addVersion(e, tenant, path, c.fileAt(fileKey(tenant, path)), local.Row)
 	}

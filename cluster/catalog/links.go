@@ -85,8 +85,10 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 		c.removeLink(l)
 		c.record(e, messages.EventRow_LINK_REMOVED, &event{Subject: l.row.Scope.Name})
 	case *messages.ChangeLink_Merge:
-		old := l.row.Terms
-		l.row.Terms = link.Merge(l.row.Terms, k.Merge)
+		old, writable := l.row.Terms, link.Writable(l.row)
+		if l.row.Terms = link.Merge(l.row.Terms, k.Merge); writable != link.Writable(l.row) {
+			c.scanLinked(l)
+		}
 		c.recordTerms(e, l.row.Scope.Name, old, l.row.Terms)
 	case *messages.ChangeLink_Dial:
 		l.row.Dial = k.Dial
@@ -176,8 +178,16 @@ func (c *Catalog) removeLink(l *linkEnd) {
 	l.gone = true
 	c.remove(l.key())
 	c.links = slices.DeleteFunc(c.links, func(other *linkEnd) bool { return other == l })
-	c.expiry.Unlinked = true
+	c.expiry.Unlinked, c.expiryChanged = true, true
 	c.expireWithin(0)
+	c.scanLinked(l)
+}
+
+// scanLinked schedules the files of a link again, because they may have waited for it.
+func (c *Catalog) scanLinked(l *linkEnd) {
+	if tenant := l.row.Scope.Tenant; c.lifecycle[tenant] != nil {
+		c.scan(fileKey(tenant, "/"))
+	}
 }
 
 // tombstoneSweepMs is how often the tombstones of a link are checked for their age.

@@ -21,10 +21,13 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	reply := &messages.ListReply{}
 	h := history{c: c, m: m, reply: reply, groups: lister{prefix: m.Prefix, delimiter: m.Delimiter}}
 	switch {
+	case m.Of >= messages.List_LIFECYCLE:
+		return c.lifecyclePage(m)
 	case m.Of == messages.List_RULES:
 		expired := c.expiredOf(m.Tenant)
 		for _, rule := range c.Rules(m.Tenant, cmp.Or(m.Prefix, "/")) {
 			rule = proto.CloneOf(rule)
+			rule.KeepSeconds = cmp.Or(rule.KeepSeconds, c.lifecycle[m.Tenant].For(rule.Prefix).KeepSeconds)
 			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
 			reply.Rules = append(reply.Rules, rule)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -19,19 +20,20 @@ func New(ix kv.Index) *Catalog { return NewAs(ix, upgrade.Newest) }
 // it.
 func NewAs(ix kv.Index, knows uint32) *Catalog {
 	c := &Catalog{
-		knows:    knows,
-		ix:       ix,
-		workers:  map[string]*messages.WorkerRow{},
-		raftIDs:  map[uint64]string{},
-		labels:   map[string]int{},
-		volumes:  map[uint64]*volume{},
-		tenants:  map[string]*tenant{},
-		sessions: map[uint64]*session{},
-		uploads:  map[uint64]*upload{},
-		jobs:     map[uint64]*messages.JobRow{},
-		limited:  map[string]bool{},
-		rules:    map[string]map[string]*messages.VersioningRow{},
-		expiry:   &messages.ExpiryRow{},
+		knows:     knows,
+		ix:        ix,
+		workers:   map[string]*messages.WorkerRow{},
+		raftIDs:   map[uint64]string{},
+		labels:    map[string]int{},
+		volumes:   map[uint64]*volume{},
+		tenants:   map[string]*tenant{},
+		sessions:  map[uint64]*session{},
+		uploads:   map[uint64]*upload{},
+		jobs:      map[uint64]*messages.JobRow{},
+		limited:   map[string]bool{},
+		rules:     map[string]map[string]*messages.VersioningRow{},
+		lifecycle: map[string]lifecycle.Rules{},
+		expiry:    &messages.ExpiryRow{},
 	}
 	ix.Ascend("", func(key, value string) bool {
 		c.hash.add(key, value)
@@ -74,10 +76,18 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 	case prefixFile:
 		c.scratch = append(c.scratch[:0], value...)
 		tenant, _, _ := strings.Cut(rest, "\x00")
-		if err := c.useOf(tenant).addRow(c.scratch); err != nil {
-			c.halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot: %w", prefix+rest, err)
+		if !c.useOf(tenant).addRow(c.scratch) {
+			c.halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot", prefix+rest)
 		}
 	case prefixManifest, prefixIdempotency, prefixAge, prefixNull, prefixLinked:
+	case prefixReference, prefixDeadline, prefixSchedule:
+	case prefixScan:
+		c.scans++
+	case prefixLifecycle:
+		tenant, _, _ := strings.Cut(rest, "\x00")
+		row := &messages.LifecycleRule{}
+		c.decode(prefix+rest, value, row)
+		c.lifecycle[tenant] = append(c.lifecycle[tenant], row)
 	case prefixLink:
 		l := &linkEnd{row: &messages.LinkRow{}}
 		c.decode(prefix+rest, value, l.row)

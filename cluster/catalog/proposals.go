@@ -14,7 +14,8 @@ func RefuseProposal(cmd *messages.Command) string {
 	case *messages.Command_OpenSession, *messages.Command_PutFile, *messages.Command_DeleteFile,
 		*messages.Command_MoveFile, *messages.Command_ComposeFile,
 		*messages.Command_StageExtents, *messages.Command_CommitUpload, *messages.Command_AbortUpload,
-		*messages.Command_SetVersioning, *messages.Command_ChangeVersion, *messages.Command_ChangeLink:
+		*messages.Command_SetVersioning, *messages.Command_ChangeVersion, *messages.Command_ChangeLink,
+		*messages.Command_SetLifecycle:
 	case nil:
 		return "the master knows no command of this kind; upgrade its node, or ask with one that it knows"
 	default:

@@ -48,12 +48,16 @@ func (c *Catalog) flush() {
 	}
 	clear(c.dirty)
 	c.dirty = c.dirty[:0]
+	if c.expiryChanged {
+		c.expiryChanged = false
+		c.setRow(keyExpiry, c.expiry)
+	}
 	if c.batch && c.applied > 0 {
 		c.set(keyApplied, hex(c.applied, 16))
 	}
 }
 
-// set stores a row and updates the hash.
+// set stores a row, and updates the hash and all that is derived from the row.
 func (c *Catalog) set(key, value string) {
 	previous, replaced := c.ix.Set(key, value)
 	if replaced {
@@ -63,19 +67,44 @@ func (c *Catalog) set(key, value string) {
 		c.hash.remove(key, previous)
 	}
 	c.hash.add(key, value)
+	c.derive(key, previous, value)
+}
+
+// remove is the inverse of set. It reports whether there was such a row.
+func (c *Catalog) remove(key string) bool {
+	previous, deleted := c.ix.Delete(key)
+	if deleted {
+		c.hash.remove(key, previous)
+		c.derive(key, previous, "")
+	}
+	return deleted
+}
+
+// derive updates all that follows from a row after it has changed. A value is "" if there is no row.
+func (c *Catalog) derive(key, before, after string) {
 	if c.survey != nil {
-		c.surveyed(key, previous, value)
+		c.surveyed(key, before, after)
+	}
+	if holdsExtents(key) {
+		c.account(key, before, after)
+	}
+	if strings.HasPrefix(key, prefixFile) {
+		if c.schedule(key); after == "" {
+			c.scheduleWaiting(key)
+		}
 	}
 }
 
-// remove deletes a row, if it exists, and updates the hash.
-func (c *Catalog) remove(key string) {
-	if previous, deleted := c.ix.Delete(key); deleted {
-		c.hash.remove(key, previous)
-		if c.survey != nil {
-			c.surveyed(key, previous, "")
-		}
-	}
+// exists reports whether there is a row with this key.
+func (c *Catalog) exists(key string) bool {
+	_, ok := c.ix.Get(key)
+	return ok
+}
+
+// has reports whether there is a row whose key begins with a prefix.
+func (c *Catalog) has(prefix string) bool {
+	key, _ := c.seek(prefix)
+	return strings.HasPrefix(key, prefix)
 }
 
 // setRow stores a message as a row.

@@ -31,6 +31,9 @@ func (c *Catalog) setSettings(e entry, set *messages.SetSettings) *messages.Comm
 	row.Settings = proto.CloneOf(set.Settings)
 	row.Settings.Version = e.index
 	c.record(e, messages.EventRow_SETTINGS_CHANGED, &event{OldSettings: c.cluster.Settings, NewSettings: row.Settings})
+	if row.Settings.UploadExpirySeconds != c.cluster.Settings.GetUploadExpirySeconds() {
+		c.scan(prefixFile)
+	}
 	c.setCluster(row)
 	if c.expiry.StepMs != 0 {
 		c.expireWithin(row.Settings.UploadExpirySeconds)

@@ -32,36 +32,20 @@ func (c *Catalog) useOf(tenant string) *tierUse {
 	return &c.byTier
 }
 
-// addRow adds the encoded row of a file. It reads only the fields that it needs, because a starting node does this for
-// every file.
-func (u *tierUse) addRow(value []byte) error {
+// addRow adds the encoded row of a file, and reports whether it is intact. It reads only the fields that it needs,
+// because a starting node does this for every file.
+func (u *tierUse) addRow(value []byte) bool {
 	var size, tier uint64
-	for len(value) > 0 {
-		number, kind, n := protowire.ConsumeTag(value)
-		if n < 0 {
-			return protowire.ParseError(n)
+	intact := eachField(value, func(number protowire.Number, varint uint64, _ []byte) {
+		switch number {
+		case fieldFileSize:
+			size = varint
+		case fieldFileTier:
+			tier = varint
 		}
-		value = value[n:]
-		var v uint64
-		if kind == protowire.VarintType {
-			v, n = protowire.ConsumeVarint(value)
-		} else {
-			n = protowire.ConsumeFieldValue(number, kind, value)
-		}
-		if n < 0 {
-			return protowire.ParseError(n)
-		}
-		value = value[n:]
-		switch {
-		case kind != protowire.VarintType:
-		case number == fieldFileSize:
-			size = v
-		case number == fieldFileTier:
-			tier = v
-		}
-	}
+	})
 	u.add(uint32(tier), 1, int64(size))
-	return nil
+	return intact
 }
 
 // TierUse returns the number and size of the files of each tier, in the order of model.Tiers.

@@ -53,7 +53,6 @@ func (c *Catalog) stageExtents(e entry, stage *messages.StageExtents) *messages.
 		c.uploads[u.id] = u
 		c.sessions[u.row.Session].uploads++
 	}
-	c.retain(stage.Extents)
 	c.writeManifest(u.id, u.row.Extents, stage.Extents)
 	u.row.Extents += n
 	u.row.SizeBytes += held
@@ -126,8 +125,7 @@ func (c *Catalog) commitUpload(e entry, commit *messages.CommitUpload) *messages
 	return c.replaceFile(e, file, key, old, row)
 }
 
-// takeStaged gives the extents of an upload to a file row: few inline, many in the upload's manifest. Live bytes do not
-// change.
+// takeStaged gives the extents of an upload to a file row: few inline, many in the upload's manifest.
 func (c *Catalog) takeStaged(u *upload, row *messages.FileRow) {
 	if u.row.Extents > MaxInlineExtents {
 		row.Manifest, row.ManifestExtents = u.id, u.row.Extents

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/lifecycle"
 	"tiercel/messages"
 )
 
@@ -21,6 +22,7 @@ func (c *Catalog) Verify() []string {
 	a := &audit{
 		c:         c,
 		live:      map[uint64]int64{},
+		records:   map[record]bool{},
 		usage:     map[string]*messages.TenantRow{},
 		manifests: map[uint64]*manifestAudit{},
 		ages:      map[string]string{},
@@ -32,6 +34,9 @@ func (c *Catalog) Verify() []string {
 		a.row(key, value)
 		return true
 	})
+	if a.references != 0 || a.deadlines != 0 {
+		a.problem("there are %d reference rows and %d deadline rows too many", -a.references, -a.deadlines)
+	}
 	a.volumes()
 	a.tenants()
 	a.eachManifest()
@@ -57,6 +62,10 @@ type audit struct {
 	usage     map[string]*messages.TenantRow // recomputed
 	manifests map[uint64]*manifestAudit
 	ages      map[string]string // age rows not matched yet, by key
+
+	records map[record]bool // of the indexed rows
+	// Reference rows and deadline rows that other rows call for, less those seen.
+	references, deadlines int
 
 	events uint64 // rows seen
 }
@@ -90,9 +99,9 @@ func sum[K comparable, V any](m map[K]*V, key K) *V {
 // extents counts the extents of a row and reports the first wrong one. held is the number of content bytes in them.
 func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 	wrong := ""
-	for _, e := range extents {
+	for i, e := range extents {
 		held += e.BodyBytes
-		a.live[e.Volume] += int64(e.RecordBytes)
+		a.reference(key, recordAt(e), extents[:i])
 		if wrong == "" {
 			wrong = wrongExtent(a.c.volumes[e.Volume], e)
 		}
@@ -101,6 +110,22 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 		a.problem("row %q names %s", key, wrong)
 	}
 	return held
+}
+
+// reference counts a reference of a row to a record. earlier are the row's extents before it.
+func (a *audit) reference(key string, r record, earlier []*messages.Extent) {
+	indexed := a.c.indexed(key)
+	if !indexed || !a.records[r] {
+		a.live[r.volume] += int64(r.bytes)
+	}
+	if !indexed || slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
+		return
+	}
+	a.records[r] = true
+	a.references++
+	if !a.c.exists(r.key(key)) {
+		a.problem("row %q has no reference row for the record at %d of volume %d", key, r.offset, r.volume)
+	}
 }
 
 // wrongExtent returns what is wrong with an extent, or "".
@@ -241,6 +266,10 @@ func (a *audit) caches() {
 	}
 	if !maps.EqualFunc(c.rules, fresh.rules, sameRules) || !proto.Equal(c.expiry, fresh.expiry) {
 		a.problem("the versioning rules or the expiry clock differ from their rows")
+	}
+	sameLifecycle := func(x, y lifecycle.Rules) bool { return slices.EqualFunc(x, y, sameRow) }
+	if !maps.EqualFunc(c.lifecycle, fresh.lifecycle, sameLifecycle) || c.scans != fresh.scans {
+		a.problem("the lifecycle rules or the count of scans differ from their rows")
 	}
 	if !maps.Equal(c.limited, fresh.limited) {
 		a.problem("the tenants with a limit differ from the rows")

@@ -7,6 +7,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -47,6 +48,13 @@ func (a *audit) row(key, value string) {
 		a.idempotencyRow(key, rest, value)
 	case prefixAge:
 		a.ageRow(key, rest, value)
+	case prefixReference:
+		a.references--
+	case prefixDeadline:
+		a.deadlines--
+	case prefixSchedule:
+		a.scheduleRow(rest, value)
+	case prefixLifecycle, prefixScan: // compared with the caches
 	case prefixLink, prefixLinked: // checked by links
 	case prefixNull:
 		a.nullRow(key, rest)
@@ -85,6 +93,7 @@ func (a *audit) fileRow(key, rest, value string) {
 		return
 	}
 	a.versionRow(key, tenant, path, row)
+	a.planned(key, deadlines(a.c.plan(tenant, path, row)))
 	t := sum(a.usage, tenant)
 	t.Files++
 	t.UsedBytes += quota.Charged(row)
@@ -109,6 +118,25 @@ func (a *audit) fileRow(key, rest, value string) {
 	}
 	if held != row.SizeBytes || len(row.Extents) > MaxInlineExtents || row.ManifestExtents != 0 {
 		a.problem("file %q has %d bytes, and its %d extents hold %d", key, row.SizeBytes, len(row.Extents), held)
+	}
+}
+
+// planned checks that a file row has the deadlines of its plan, unless a scan may still give them to it.
+func (a *audit) planned(key, want string) {
+	have, _ := a.c.ix.Get(prefixSchedule + key)
+	for ; want != "" && a.c.since(upgrade.Pins) && a.c.scans == 0; want = want[deadlineBytes:] {
+		if !strings.Contains(have, want[:deadlineBytes]) {
+			a.problem("file %q lacks the deadline %q", key, want[:deadlineBytes])
+		}
+	}
+}
+
+// scheduleRow checks that the file row and the deadline rows of a schedule row exist.
+func (a *audit) scheduleRow(owner, keys string) {
+	for ; len(keys) >= deadlineBytes; keys = keys[deadlineBytes:] {
+		if a.deadlines++; !a.c.exists(owner) || !a.c.exists(keys[:deadlineBytes]+owner) {
+			a.problem("the deadline %q of %q has no row or no file", keys[:deadlineBytes], owner)
+		}
 	}
 }
 

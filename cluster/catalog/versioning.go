@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -66,7 +67,9 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 		Prefix: prefix, State: set.State, KeepSeconds: before.GetKeepSeconds(),
 		CompleteStamp: c.completeStamp(e, tenant, before),
 	}
-	if set.SetKeep {
+	if set.SetKeep && c.since(upgrade.Pins) {
+		c.setKeep(tenant, prefix, new(set.KeepSeconds))
+	} else if set.SetKeep {
 		rule.KeepSeconds = set.KeepSeconds
 	}
 	c.setRule(tenant, rule)
@@ -96,6 +99,10 @@ func (c *Catalog) removeRule(e entry, tenant, prefix string) *messages.CommandRe
 		return refuse("has_versions", "prefix", prefix)
 	}
 	c.noteEdit(e, tenant)
+	c.setKeep(tenant, prefix, nil)
+	if c.lifecycle[tenant] != nil {
+		c.scan(fileKey(tenant, prefix)) // its files may be evicted now
+	}
 	c.remove(ruleKey(tenant, prefix))
 	if delete(c.rules[tenant], prefix); len(c.rules[tenant]) == 0 {
 		delete(c.rules, tenant)

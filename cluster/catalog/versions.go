@@ -88,7 +88,7 @@ func sameContent(file *messages.FileAttributes, current *messages.FileRow) bool 
 		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
 }
 
-// addVersion makes a row, whose content is retained, the newest of its path. The current file, which may be nil,
+// addVersion makes a row the newest of its path. The current file, which may be nil,
 // becomes an old version unless it is displaced.
 func (c *Catalog) addVersion(e entry, tenant, path string, current, row *messages.FileRow) *messages.CommandResult {
 	if rule := c.ruleFor(tenant, path); rule != nil {
@@ -120,7 +120,7 @@ func (c *Catalog) link(tenant, path string, row *messages.FileRow) {
 	c.setRow(rowKey(tenant, path, row), row)
 }
 
-// unlink is the inverse of link. Content and quota stay as they are.
+// unlink is the inverse of link. Its manifest and its quota stay as they are.
 func (c *Catalog) unlink(tenant, path string, row *messages.FileRow) {
 	c.remove(rowKey(tenant, path, row))
 	if row.Old() && !row.Versioned {
@@ -145,22 +145,19 @@ func (c *Catalog) markDeleted(e entry, tenant, path string, current *messages.Fi
 }
 
 // renew gives a row a new version and removes its place in a history.
-func renew(row *messages.FileRow, version uint64) {
+func (c *Catalog) renew(row *messages.FileRow, version uint64) {
 	row.Version, row.FirstVersion, row.Versioned = version, 0, false
-	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, 0, 0
+	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.born(), 0
 }
 
-// share gives a row references of its own to content that another row refers to. The records then count twice in the
-// live bytes of their volumes, and compaction moves them once for each row. manifest is an unused manifest id.
+// share gives a row that was copied from another one a manifest of its own, with an unused id, if it needs one. Both
+// rows then refer to the same records.
 func (c *Catalog) share(row *messages.FileRow, manifest uint64) {
-	c.retain(row.Extents)
 	if row.Manifest == 0 {
 		return
 	}
 	for first := uint64(0); first < row.ManifestExtents; first += ManifestChunkExtents {
-		extents := c.chunk(row.Manifest, uint32(first/ManifestChunkExtents))
-		c.retain(extents)
-		c.writeManifest(manifest, first, extents)
+		c.writeManifest(manifest, first, c.chunk(row.Manifest, uint32(first/ManifestChunkExtents)))
 	}
 	row.Manifest = manifest
 }
@@ -168,7 +165,7 @@ func (c *Catalog) share(row *messages.FileRow, manifest uint64) {
 // copyOf returns a new version with the content and attributes of a row.
 func (c *Catalog) copyOf(e entry, row *messages.FileRow, manifest uint64) *messages.FileRow {
 	row = proto.CloneOf(row)
-	renew(row, e.index)
+	c.renew(row, e.index)
 	c.share(row, manifest)
 	return row
 }
@@ -229,7 +226,7 @@ func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.File
 	c.dropRow(tenant, path, row)
 	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
 		c.unlink(tenant, path, next)
-		next.FirstVersion, next.Version, next.ReplacedStamp, next.AgesFromMs = next.VersionID(), e.index, 0, 0
+		next.FirstVersion, next.Version, next.ReplacedStamp, next.AgesFromMs = next.VersionID(), e.index, 0, c.born()
 		c.link(tenant, path, next)
 	}
 	return &messages.CommandResult{

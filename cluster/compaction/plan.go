@@ -38,9 +38,9 @@ type Choice struct {
 func Plan(
 	rows []*messages.VolumeRow, settings *messages.Settings, short func(node string) bool,
 ) (choices []Choice, blockers []string) {
-	p := planner{deadShare: DefaultDeadShare, open: make(map[uint32]bool), short: short}
-	if settings != nil {
-		p.deadShare, p.mergeBelow = settings.CompactDeadShare, settings.MergeBelowBytes
+	p := planner{
+		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
+		short: short,
 	}
 	for _, row := range rows {
 		p.count(row)
@@ -48,7 +48,7 @@ func Plan(
 	for _, row := range rows {
 		if row.State == messages.VolumeState_SEALED && row.LiveBytes <= 0 && p.dead < MaxDead {
 			p.dead++
-			p.choices = append(p.choices, choice(row, "nothing names it"))
+			p.choices = append(p.choices, choice(row, "it has no live data"))
 		}
 	}
 	for _, row := range rows {
@@ -96,12 +96,17 @@ func (p *planner) count(row *messages.VolumeRow) {
 	}
 }
 
-// deadShare returns the share of a sealed volume that no file refers to.
-func deadShare(row *messages.VolumeRow) float64 {
-	if row.SealedEnd == 0 {
-		return 0
+// DeadShareOf returns the share of dead content at which a volume is compacted; 0 means never.
+func DeadShareOf(settings *messages.Settings) float64 {
+	if settings == nil {
+		return DefaultDeadShare
 	}
-	return max(0, 1-float64(row.LiveBytes)/float64(row.SealedEnd)) // records that versions share count twice
+	return settings.CompactDeadShare
+}
+
+// deadShare returns the share of a volume that nothing refers to.
+func deadShare(row *messages.VolumeRow) float64 {
+	return float64(deadBytes(row)) / float64(max(row.SealedEnd, row.CommittedEnd, 1))
 }
 
 // Damaged reports whether a volume has content and every copy that could have it is
@@ -157,22 +162,24 @@ func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {
 	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return short(m.Node) })
 }
 
-// SealToReclaim reports whether an open volume should be sealed so that its space is freed:
-// everything in it was deleted, one of its disks has no room for another volume, and will
-// have it then. room returns what can be written on a worker and what a new volume needs.
-func SealToReclaim(row *messages.VolumeRow, room func(node string) (writable, needed uint64)) bool {
-	if row.State != messages.VolumeState_OPEN || row.LiveBytes > 0 {
+// An open volume is not sealed for fewer dead bytes than a thousandth of its disk, within these bounds.
+const (
+	minDeadBytes = 4 << 10
+	maxDeadBytes = 4 << 20
+)
+
+// SealToReclaim reports whether an open volume of length end is worth compacting, for which it must be sealed. disk is
+// the size of its largest disk, and short tells whether one of its disks is short of space.
+func SealToReclaim(row *messages.VolumeRow, end, disk uint64, settings *messages.Settings, short bool) bool {
+	dead, share := end-min(end, uint64(row.LiveBytes)), DeadShareOf(settings)
+	if row.State != messages.VolumeState_OPEN || dead < minDeadBytes {
 		return false
 	}
-	short := false
-	for _, m := range row.Members {
-		writable, needed := room(m.Node)
-		if writable+row.CommittedEnd < needed {
-			return false
-		}
-		short = short || writable < needed
+	if short {
+		share = min(share, ShortDeadShare)
 	}
-	return short
+	return short && row.LiveBytes == 0 ||
+		share > 0 && float64(dead) >= share*float64(end) && dead >= min(disk/1000, maxDeadBytes)
 }
 
 // take chooses a volume with content, unless it cannot be emptied or a limit is reached.

@@ -43,6 +43,11 @@ var templates = map[messages.EventRow_Kind]struct{ kind, severity, text string }
 	messages.EventRow_LINK_PAUSED:       {"link", warning.Info, "the link {subject} was paused"},
 	messages.EventRow_LINK_RESUMED:      {"link", warning.Info, "the link {subject} was resumed"},
 	messages.EventRow_LINK_TURNED:       {"link", warning.Info, "the link {subject} changed its direction"},
+	messages.EventRow_LIFECYCLE_CHANGED: {"lifecycle", warning.Info, "the lifecycle rules of {subject} changed"},
+	messages.EventRow_FILES_EXPIRED: {"lifecycle", warning.Info,
+		"{files} files ({bytes} bytes) and {number} old versions expired"},
+	messages.EventRow_FILES_EVICTED: {"lifecycle", warning.Info,
+		"{files} files ({bytes} bytes) were evicted, because their disks were short of space"},
 }
 
 var workerStates = map[messages.WorkerState]struct{ severity, text string }{
@@ -64,7 +69,8 @@ var jobStates = map[messages.JobState]string{
 func Describe(e *messages.EventRow) Description {
 	w := templates[e.Kind]
 	facts := strings.NewReplacer(
-		"{worker}", e.Worker, "{subject}", e.Subject, "{number}", strconv.FormatUint(e.Number, 10))
+		"{worker}", e.Worker, "{subject}", e.Subject, "{number}", strconv.FormatUint(e.Number, 10),
+		"{files}", strconv.FormatUint(e.Files.GetFiles(), 10), "{bytes}", strconv.FormatUint(e.Files.GetBytes(), 10))
 	d := Description{Kind: w.kind, Severity: w.severity, Text: facts.Replace(w.text), Cause: e.Cause}
 	switch e.Kind {
 	case messages.EventRow_MASTER_ELECTED:

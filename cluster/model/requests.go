@@ -1,24 +1,30 @@
 package model
 
 import (
+	"context"
 	"hash"
 	"io"
+	"time"
 )
 
 // PutRequest is one file to be stored, as a gateway's edge takes it.
 type PutRequest struct {
-	Tenant         string
-	Path           string
-	Tier           Tier // TierUnset: the path decides
-	ContentType    string
-	Meta           map[string]string // keys lower-case, without the X-Meta- prefix
-	MustNotExist   bool              // If-None-Match: *
-	MustExist      bool              // If-Match: *
-	Versions       []uint64          // If-Match: versions parsed from ETags; with IfMatch
-	IfMatch        bool              // an If-Match header was sent (Versions may be empty: never matches)
-	Source         string            // of a copy: the path whose content this is, which must still be at SourceVersion
-	SourceVersion  uint64
-	SameContent    bool // it replaces a file by the same content in another tier, and leaves no old version
+	Tenant        string
+	Path          string
+	Tier          Tier // TierUnset: the path decides
+	ContentType   string
+	Meta          map[string]string // keys lower-case, without the X-Meta- prefix
+	MustNotExist  bool              // If-None-Match: *
+	MustExist     bool              // If-Match: *
+	Versions      []uint64          // If-Match: versions parsed from ETags; with IfMatch
+	IfMatch       bool              // an If-Match header was sent (Versions may be empty: never matches)
+	Source        string            // of a copy: the path whose content this is, which must still be at SourceVersion
+	SourceVersion uint64
+	SameContent   bool // it replaces a file by the same content in another tier, and leaves no old version
+	ByRule        bool // with SameContent: a lifecycle rule must ask for the change
+	// CopyOf is a version with the same content, or nil. If the file can share its records, Body is read only for
+	// Digest.
+	CopyOf         *Source
 	IdempotencyKey string
 	Size           int64   // declared length, or -1 when unknown (chunked)
 	Checksum       *uint32 // expected crc32c, or nil
@@ -40,6 +46,7 @@ type RetierRequest struct {
 	Tenant, Path, Prefix string
 	After                string // with Prefix: only after this path
 	Tier                 Tier
+	ByRule               bool // as in PutRequest
 }
 
 // RetierResult counts what a retier did. If the request ended early, Next is the After for the next request.
@@ -54,4 +61,18 @@ type RetierResult struct {
 type RetierFailure struct {
 	Path string
 	Err  error
+}
+
+// Source names a version of a file.
+type Source struct {
+	Path      string
+	VersionID uint64
+}
+
+// Pin keeps content readable for a reader. It is safe for concurrent use.
+type Pin interface {
+	// Renew tells that the reader makes progress. Call it for every read; it rarely costs anything.
+	Renew(ctx context.Context)
+	// Release ends the pin once the reader has been idle for this long. With 0 it ends at once.
+	Release(ctx context.Context, idle time.Duration)
 }

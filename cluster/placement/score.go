@@ -32,14 +32,18 @@ type Worker struct {
 	Writable    uint64
 	Free, Total uint64 // bytes of the disk
 	// Low means that there is no room for another volume, and open volumes should move.
-	Low        bool
-	DiskType   string // nvme, ssd, hdd; empty: not known
-	DC         string // labels; empty: none
-	Rack       string
-	Host       string
-	IOLoad     float64 // 0..1; negative: not known
-	Latency    time.Duration
-	HasLatency bool
+	Low bool
+	// Crowded has the tiers whose space class has no room for another volume.
+	Crowded [len(model.Tiers) + 1]bool
+	// CompactionRoom is what compaction may write, which includes a part of the reserve.
+	CompactionRoom uint64
+	DiskType       string // nvme, ssd, hdd; empty: not known
+	DC             string // labels; empty: none
+	Rack           string
+	Host           string
+	IOLoad         float64 // 0..1; negative: not known
+	Latency        time.Duration
+	HasLatency     bool
 	// Open counts its open volumes. It stands in for load that no report shows yet.
 	Open int
 }

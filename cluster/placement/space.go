@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tiercel/cluster/license"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -45,6 +46,10 @@ func WorkerOf(node string, row *messages.WorkerRow, s *Space, cluster *messages.
 	}
 	w.ReadOnlyShare = cluster.GetSettings().GetReadOnlyUsedShare()
 	w.Low = r.WritableBytes < RoomForVolume(r.TotalBytes)
+	w.CompactionRoom = CompactionRoom(r)
+	for _, t := range model.Tiers {
+		w.Crowded[t] = Room(r, cluster.GetSettings().GetFullUsedShare(), t) < int64(RoomForVolume(r.TotalBytes))
+	}
 	if r.IoLoadKnown {
 		w.IOLoad = r.IoLoad
 	}

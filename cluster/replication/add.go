@@ -117,6 +117,13 @@ func (p *planner) choose(v *volume, beside []string, allowed func(*Worker) bool)
 		Preference: tier.Preference(p.in.Tiers, v.tier),
 	}
 	best, judged := placement.Pick(req, all, p.in.Weights)
+	if len(best) == 0 && allowed == nil && len(beside) < v.wanted {
+		// A missing copy comes before the writes of clients, so it may use the space that they must leave free.
+		for i := range all {
+			all[i].Watermark = ""
+		}
+		best, judged = placement.Pick(req, all, p.in.Weights)
+	}
 	if len(best) == 0 {
 		return "", "", "no worker can take a further copy" + placement.Refusals(judged)
 	}

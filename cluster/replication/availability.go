@@ -21,7 +21,7 @@ func AvailabilityOf(row *messages.VolumeRow, state func(node string) messages.Wo
 	readable := func(m *messages.VolumeMember) bool {
 		return (open || m.Verified && !m.Damaged) && present(state(m.Node))
 	}
-	content := isPlannedVolume(row) || open && row.CommittedEnd > 0
+	content := isPlannedVolume(row, nil) || open && row.CommittedEnd > 0
 	if !content || slices.ContainsFunc(row.Members, readable) {
 		return s
 	}

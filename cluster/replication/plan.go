@@ -75,7 +75,7 @@ func newPlanner(in Input) *planner {
 		}
 	}
 	for _, row := range in.Rows {
-		if isPlannedVolume(row) {
+		if isPlannedVolume(row, in.Pins) {
 			p.volumes = append(p.volumes, p.classify(row))
 		}
 	}

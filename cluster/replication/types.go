@@ -29,6 +29,7 @@ type Copy struct {
 type Input struct {
 	Rows              []*messages.VolumeRow // all volumes, in all states
 	Workers           []Worker              // all workers in the catalog
+	Pins              []*messages.BackupPin
 	Tiers             []*messages.TierRow
 	ReplicationFactor int
 	Weights           placement.Weights

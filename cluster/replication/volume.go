@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -81,14 +82,11 @@ func (v *volume) sources(except string) (nodes []string) {
 	return nodes
 }
 
-// isPlannedVolume reports whether this package plans the copies of a volume.
-func isPlannedVolume(row *messages.VolumeRow) bool {
-	return row.State != messages.VolumeState_OPEN && row.SealedEnd > 0 && !isEmptied(row)
-}
-
-// isEmptied reports whether a volume has no content left and will be dropped.
-func isEmptied(row *messages.VolumeRow) bool {
-	return row.State == messages.VolumeState_RETIRING && row.LiveBytes == 0
+// isPlannedVolume reports whether this package plans the copies of a volume. An emptied volume needs them only while a
+// backup refers to it.
+func isPlannedVolume(row *messages.VolumeRow, pins []*messages.BackupPin) bool {
+	return row.State != messages.VolumeState_OPEN && row.SealedEnd > 0 &&
+		(!compaction.Emptied(row) || compaction.Pinned(pins, row))
 }
 
 // urgency orders volumes: the more valuable tier first, then those with the fewest good copies.

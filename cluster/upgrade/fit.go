@@ -17,6 +17,9 @@ import (
 //	5  shared records, pins, lifecycle rules; a wrong clock changes no past moment
 const Newest = 5
 
+// Pins is the first cluster version with reference rows, pins and lifecycle rules.
+const Pins = 5
+
 // Fit adapts a command to a cluster version. It returns the command itself, or a copy without newer optional fields. It
 // returns conflict if the command requires a newer version.
 func Fit(cmd *messages.Command, version uint32) (*messages.Command, error) {

@@ -25,13 +25,37 @@ func (p *planner) wanted(t model.Tier) int {
 	return tier.Wanted(p.in.Tiers, t, p.in.ReplicationFactor)
 }
 
+// reach says how full the disks of a tier's volumes may be. It grows only while the tier has no other place. So every
+// tier keeps an open volume for compaction, even when clients may not write to it.
+type reach uint8
+
+const (
+	withinClass reach = iota // the tier's space class has room for a volume
+	beyondClass
+	intoReserve
+)
+
+// within returns a worker as placement should see it for a tier.
+func (p *planner) within(t model.Tier, w placement.Worker) placement.Worker {
+	switch p.reach[t] {
+	case withinClass:
+		w.Low = w.Low || w.Crowded[t]
+	case intoReserve:
+		w.Low, w.Writable = false, max(w.Writable, w.CompactionRoom)
+		fallthrough
+	case beyondClass:
+		w.Watermark = ""
+	}
+	return w
+}
+
 // best returns the workers on which a new volume of a tier would be if nothing but the
 // lasting part of their scores counted, the primary first. It returns no members, with the
 // reason, when there are too few for the tier.
 func (p *planner) best(t model.Tier) (members []string, judged []placement.Evaluation, why string) {
 	members, judged = p.pick(t, "", true)
-	if len(members) < p.minCopies(t) && slices.ContainsFunc(p.in.Workers, outOfOrder) {
-		p.useHeadroom[t] = true
+	for len(members) < p.minCopies(t) && p.reach[t] < intoReserve {
+		p.reach[t]++
 		members, judged = p.pick(t, "", true)
 	}
 	if least := p.minCopies(t); len(members) < least {
@@ -53,14 +77,11 @@ func outOfOrder(w Worker) bool {
 func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...string) ([]string, []placement.Evaluation) {
 	workers := make([]placement.Worker, 0, len(p.in.Workers))
 	for i := range p.in.Workers {
-		w := p.in.Workers[i].Worker
+		w := p.within(t, p.in.Workers[i].Worker)
 		if slices.Contains(without, w.Node) {
 			continue
 		}
 		w.Open = p.load[w.Node]
-		if p.useHeadroom[t] {
-			w.Watermark = ""
-		}
 		if lasting {
 			w.Open, w.IOLoad, w.HasLatency = 0, -1, false
 		}

@@ -161,7 +161,7 @@ func (p *planner) whyMove(t model.Tier, members []string, best place) string {
 		case w == nil:
 		case w.Draining:
 			return node + " is being drained"
-		case w.Low && w.Known:
+		case w.Known && p.within(t, w.Worker).Low:
 			return "the disk of " + node + " is nearly full"
 		}
 	}

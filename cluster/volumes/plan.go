@@ -1,6 +1,8 @@
 package volumes
 
 import (
+	"slices"
+
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
@@ -43,6 +45,9 @@ type Usable struct {
 	ReplacementPending bool
 	// Reserve: it takes writes only while the others of its tier cannot.
 	Reserve bool
+	// Headroom: clients may write beyond disk.full_used_share, because a worker is out of order and there is no other
+	// place.
+	Headroom bool
 }
 
 // Worker is a node that may hold volumes.
@@ -80,9 +85,8 @@ type Short map[model.Tier]string
 func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p := planner{
 		in: in, byNode: make(map[string]*Worker, len(in.Workers)), load: make(map[string]int),
-		open: make(map[model.Tier][]*open), short: Short{},
+		open: make(map[model.Tier][]*open), short: Short{}, reach: make(map[model.Tier]reach),
 	}
-	p.useHeadroom = make(map[model.Tier]bool)
 	for i := range in.Workers {
 		w := &in.Workers[i]
 		p.byNode[w.Node] = w
@@ -101,6 +105,10 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 		}
 	}
 	p.follow()
+	failed := slices.ContainsFunc(in.Workers, outOfOrder)
+	for i := range p.usable {
+		p.usable[i].Headroom = failed && p.reach[p.usable[i].Tier] > withinClass
+	}
 	return p.usable, p.actions, p.short
 }
 
@@ -119,9 +127,7 @@ type planner struct {
 	usable  []Usable
 	actions []Action
 	short   Short
-	// useHeadroom are the tiers that get new volumes on disks beyond disk.full_used_share, because a worker is out of
-	// order and there is no other place.
-	useHeadroom map[model.Tier]bool
+	reach   map[model.Tier]reach
 }
 
 // row judges one open volume.
@@ -295,7 +301,7 @@ func (p *planner) planSingleReplica(
 
 func (p *planner) accepts(members []string) bool {
 	for _, node := range members {
-		if w := p.byNode[node]; w == nil || w.Writable == 0 {
+		if w := p.byNode[node]; w == nil || w.Writable == 0 && w.CompactionRoom == 0 {
 			return false
 		}
 	}

@@ -50,8 +50,8 @@ func (v *View) FullUpTo() string {
 			}
 		}
 	}
-	if len(bounds) == 0 { // no disk is full, but this write is too large
-		return "up to the reserve or to disk.read_only_used_share"
+	if len(bounds) == 0 { // no disk is read-only yet
+		return "up to disk.full_used_share or to the reserve"
 	}
 	return strings.Join(bounds, " or ")
 }
@@ -73,7 +73,8 @@ func (v *View) AllFailing() (how string) {
 func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
 	n := 0
 	for _, s := range v.Space {
-		if r := s.Report; s.Present(now) && r.WritableBytes >= s.Granted+placement.RoomForVolume(r.TotalBytes) {
+		if r := s.Report; s.Present(now) && placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t) >=
+			int64(s.Granted+placement.RoomForVolume(r.TotalBytes)) {
 			n++
 		}
 	}

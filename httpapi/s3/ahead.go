@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bufio"
+	"cmp"
 	"io"
 	"sync"
 )
@@ -15,11 +16,12 @@ var aheadPools = [...]struct {
 // ahead is the body of a response. Close gives its buffer back.
 type ahead struct {
 	*bufio.Reader
-	pool *sync.Pool
+	pool    *sync.Pool
+	content io.Closer
 }
 
 // readAhead reads the beginning of content now, while an error can still be the answer.
-func readAhead(content io.Reader, length int64) (io.ReadCloser, error) {
+func readAhead(content io.ReadCloser, length int64) (io.ReadCloser, error) {
 	class := 0
 	for class < len(aheadPools)-1 && int64(aheadPools[class].bytes) < length {
 		class++
@@ -28,11 +30,11 @@ func readAhead(content io.Reader, length int64) (io.ReadCloser, error) {
 	if !found {
 		buffer = bufio.NewReaderSize(nil, aheadPools[class].bytes)
 	}
-	buffer.Reset(io.LimitReader(content, length))
+	buffer.Reset(content)
 	if _, err := buffer.Peek(1); err != nil && err != io.EOF {
-		return nil, err
+		return nil, cmp.Or(err, content.Close())
 	}
-	return &ahead{buffer, &aheadPools[class].Pool}, nil
+	return &ahead{buffer, &aheadPools[class].Pool, content}, nil
 }
 
 // WriteTo hides the ReadFrom of w, which would read the content past the buffer, in small pieces.
@@ -44,5 +46,5 @@ func (a *ahead) Close() error {
 		a.pool.Put(a.Reader)
 		a.Reader = nil
 	}
-	return nil
+	return a.content.Close()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend"
+	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
@@ -82,22 +83,39 @@ func (f *files) copyObject(
 			return c.change(ctx, path, row, kind, meta)
 		}
 	}
-	for _, name := range contentMeta { // a copy is stored as a whole, and has sums of its own
-		delete(meta, name)
+	req.ContentType, req.Meta = kind, meta
+	if !byVersion { // otherwise the copy is of that version, whether or not it is still the current one
+		req.Source, req.SourceVersion = source, row.Version
 	}
-	read, err := f.Store.Content(ctx, c.tenant, source, row, 0)
+	return c.copyContent(ctx, source, row, sumKind, req)
+}
+
+// copyContent stores req with the content of a row. A copy counts as stored in one piece, so its sums are computed
+// unless the source was stored like that, with the same kind of checksum.
+func (c *caller) copyContent(
+	ctx context.Context, source string, row *messages.FileRow, sumKind utils.HashType, req *model.PutRequest,
+) (*messages.FileRow, error) {
+	read, err := c.Store.Content(ctx, c.tenant, source, row, 0, row.SizeBytes)
 	if err != nil {
 		return nil, err
+	}
+	defer read.Close()
+	req.Size, req.Checksum, req.Body = int64(row.SizeBytes), &row.Crc32C, read
+	req.CopyOf = &model.Source{Path: source, VersionID: row.VersionID()}
+	etag := row.Meta[metaETag]
+	if hasKind, _ := storedChecksum(row); etag != "" && !strings.Contains(etag, "-") && sumKind == hasKind {
+		if sum := row.Meta[metaDefaultSum]; sum != "" {
+			req.Meta[metaDefaultSum] = sum
+		}
+		return c.put(ctx, req)
+	}
+	for _, name := range contentMeta {
+		delete(req.Meta, name)
 	}
 	body, err := newContent(read, sumKind, "")
 	if err != nil {
 		return nil, err
 	}
-	if byVersion {
-		source = "" // the copy is of that version, whether or not it is still the current one
-	}
-	req.ContentType, req.Meta, req.Size, req.Checksum = kind, meta, int64(row.SizeBytes), &row.Crc32C
-	req.Source, req.SourceVersion = source, row.Version
 	return c.put(ctx, body.into(req))
 }
 

@@ -198,12 +198,12 @@ func (f *files) UploadPartCopy(
 	if err != nil {
 		return out, err
 	}
-	read, err := f.Store.Content(ctx, c.tenant, source, row, uint64(from))
+	read, err := f.Store.Content(ctx, c.tenant, source, row, uint64(from), uint64(length))
 	if err != nil {
 		return out, f.failure(err)
 	}
-	part, err := c.putPart(ctx, *in.Bucket, *in.Key, *in.UploadId, *in.PartNumber, length,
-		io.LimitReader(read, length), nil)
+	defer read.Close()
+	part, err := c.putPart(ctx, *in.Bucket, *in.Key, *in.UploadId, *in.PartNumber, length, read, nil)
 	if err != nil {
 		return out, f.failure(err)
 	}

@@ -297,7 +297,8 @@ func (f *files) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	out.ChecksumType = h.ChecksumType
 	// The request ends before its answer is written, so the content has a context of its own; each of its reads has a
 	// time limit.
-	content, err := f.Store.Content(context.WithoutCancel(ctx), r.tenant, r.path, r.row, uint64(r.from))
+	content, err := f.Store.Content(context.WithoutCancel(ctx), r.tenant, r.path, r.row, uint64(r.from),
+		uint64(r.length))
 	if err != nil {
 		return nil, f.failure(err)
 	}

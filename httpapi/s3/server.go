@@ -37,7 +37,7 @@ type Store interface {
 	SetVersioning(ctx context.Context, rule *messages.SetVersioning) error
 	ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error)
 	// Content reads the version that row describes from a byte on.
-	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64) (io.Reader, error)
+	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from, length uint64) (io.ReadCloser, error)
 	// Extents returns all extents of the version that row describes.
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	// Compose joins files into a new one and removes them. No content is copied.

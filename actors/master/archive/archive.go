@@ -100,6 +100,8 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.OnOutcomes(ctx, m)
 	case *messages.PrepareBackup:
 		a.onPrepareBackup(ctx, m)
+	case *messages.ReleaseBackup:
+		a.onReleaseBackup(ctx, m)
 	case *messages.ReadIndexReply:
 		a.onBackupIndex(ctx, m)
 	case *messages.DescribeArchive:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -16,8 +17,10 @@ type backupWait struct {
 	to          *actor.PID
 	header      *messages.Header
 	number      uint64
-	index       uint64 // that the snapshot must include; 0 while ReadIndex is pending
-	polls       bool   // the sender asks again after a reply with Pending
+	index       uint64                  // that the snapshot must include, which is the id of its pin if it has one; 0: not known yet
+	unpinned    bool                    // the cluster makes no pin for it
+	taken       *messages.SnapshotTaken // nil until its snapshot is complete
+	polls       bool                    // the sender asks again after a reply with Pending
 	since       time.Time
 	requestedAt time.Time
 }
@@ -29,7 +32,8 @@ const (
 	backupAgain   = 2 * time.Second  // retry interval
 )
 
-// onPrepareBackup gets a read index first, so that the backup includes every write acknowledged before the request.
+// onPrepareBackup logs a pin first, or else gets a read index, so that the backup includes every write acknowledged
+// before the request.
 func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBackup) {
 	if len(a.backups) >= maxBackups {
 		a.answerBackup(ctx, &backupWait{to: ctx.Sender(), header: m.Header}, nil,
@@ -41,18 +45,71 @@ func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBacku
 	b := &backupWait{to: ctx.Sender(), header: m.Header, number: a.number, since: ctx.Now()}
 	b.index, b.polls = m.Pending, m.Polls
 	a.backups = append(a.backups, b)
+	if b.index != 0 {
+		a.setPin(ctx, &messages.SetPin{Id: b.index}, func(*runtime.Context, *messages.CommitOutcome) {})
+	}
 	a.advanceBackup(ctx, b)
 }
 
-// advanceBackup requests the backup's read index, or a snapshot once the index is known.
-func (a *Archive) advanceBackup(ctx *runtime.Context, b *backupWait) {
-	b.requestedAt = ctx.Now()
-	log := ctx.Runtime().Local(a.cfg.LogPath)
-	if b.index == 0 {
-		ctx.Request(log, &messages.ReadIndex{Header: &messages.Header{Request: b.number}})
+func (a *Archive) setPin(
+	ctx *runtime.Context, set *messages.SetPin, then func(*runtime.Context, *messages.CommitOutcome),
+) {
+	a.Propose(ctx, &messages.Command{Kind: &messages.Command_SetPin{SetPin: set}}, then)
+}
+
+// onPinned continues a backup whose pin was made, or that gets none: before cluster version 5, or by a setting.
+func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.CommitOutcome) {
+	switch {
+	case o.Dropped || b.index != 0 || !slices.Contains(a.backups, b):
+		return // the sweep tries again, and a pin that is not completed expires soon
+	case o.Index == 0: // refused before the log
+		b.unpinned = true
+	case o.Result.GetCode() != "":
+		a.answerBackup(ctx, b, nil, o.Result.Err("backup"))
+		return
+	default:
+		b.index = o.Index
+	}
+	a.advanceBackup(ctx, b)
+}
+
+// onPinCompleted answers a backup. Without a pin its snapshot is still the newest state, and the reply says that no
+// space is kept for it.
+func (a *Archive) onPinCompleted(ctx *runtime.Context, b *backupWait, o *messages.CommitOutcome) {
+	if o.Dropped || !slices.Contains(a.backups, b) {
 		return
 	}
-	ctx.Request(log, &messages.WantSnapshot{Header: &messages.Header{}, Index: b.index})
+	var pin *messages.BackupPin
+	if o.Result.GetCode() == "" {
+		pin = &messages.BackupPin{Id: b.index, Snapshot: b.taken.Index, UntilUnixMs: o.Result.GetModifiedUnixMs()}
+	}
+	a.answerBackup(ctx, b, pin, nil)
+}
+
+func (a *Archive) onReleaseBackup(ctx *runtime.Context, m *messages.ReleaseBackup) {
+	to := ctx.Sender()
+	a.setPin(ctx, &messages.SetPin{Id: m.Id, Release: true}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		ctx.Send(to, &messages.ReleaseBackupReply{
+			Header: messages.ReplyHeader(m.Header), Error: messages.FromError(propose.Failure("release a backup", o)),
+		})
+	})
+}
+
+// advanceBackup requests the next thing that a backup lacks.
+func (a *Archive) advanceBackup(ctx *runtime.Context, b *backupWait) {
+	b.requestedAt = ctx.Now()
+	switch log := ctx.Runtime().Local(a.cfg.LogPath); {
+	case b.taken != nil:
+		a.setPin(ctx, &messages.SetPin{Id: b.index, Snapshot: b.taken.Index},
+			func(ctx *runtime.Context, o *messages.CommitOutcome) { a.onPinCompleted(ctx, b, o) })
+	case b.index != 0:
+		ctx.Request(log, &messages.WantSnapshot{Header: &messages.Header{}, Index: b.index})
+	case b.unpinned:
+		ctx.Request(log, &messages.ReadIndex{Header: &messages.Header{Request: b.number}})
+	default:
+		a.setPin(ctx, &messages.SetPin{},
+			func(ctx *runtime.Context, o *messages.CommitOutcome) { a.onPinned(ctx, b, o) })
+	}
 }
 
 func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply) {
@@ -68,7 +125,7 @@ func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply
 // the time limits on its way.
 func (a *Archive) extendBackups(ctx *runtime.Context) {
 	a.backups = slices.DeleteFunc(a.backups, func(b *backupWait) bool {
-		if b.index == 0 || !b.polls {
+		if b.index == 0 || !b.polls || b.taken != nil {
 			return false
 		}
 		ctx.Send(b.to, &messages.PrepareBackupReply{Header: messages.ReplyHeader(b.header), Pending: b.index})
@@ -76,44 +133,44 @@ func (a *Archive) extendBackups(ctx *runtime.Context) {
 	})
 }
 
-// backupTaken answers the backup requests whose index the snapshot includes, and requests another one for the others.
+// backupTaken continues the backups whose index the snapshot includes, and requests another one for the others.
 func (a *Archive) backupTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	if m.Index == 0 {
 		return // none was begun; the sweep asks again
 	}
-	kept := a.backups[:0:0]
-	for _, b := range a.backups {
-		if b.index == 0 || m.Index < b.index {
-			kept = append(kept, b)
-			a.advanceBackup(ctx, b)
+	for _, b := range slices.Clone(a.backups) {
+		switch {
+		case b.index == 0 || b.taken != nil:
 			continue
+		case m.Index < b.index:
+		case m.Error != nil:
+			a.answerBackup(ctx, b, nil, m.Error.Err("backup"))
+			continue
+		default:
+			b.taken, b.since = m, ctx.Now()
 		}
-		a.answerBackup(ctx, b, m, m.Error.Err("backup"))
+		a.advanceBackup(ctx, b)
 	}
-	a.backups = kept
 }
 
-func (a *Archive) answerBackup(ctx *runtime.Context, b *backupWait, taken *messages.SnapshotTaken, err error) {
+// answerBackup ends a request.
+func (a *Archive) answerBackup(ctx *runtime.Context, b *backupWait, pin *messages.BackupPin, err error) {
+	a.backups = slices.DeleteFunc(a.backups, func(other *backupWait) bool { return other == b })
 	ctx.Send(b.to, &messages.PrepareBackupReply{
-		Header: messages.ReplyHeader(b.header), Error: messages.FromError(err), Index: taken.GetIndex(),
-		Term: taken.GetTerm(), ClusterId: a.cfg.ClusterID, Generation: a.cfg.Generation,
+		Header: messages.ReplyHeader(b.header), Error: messages.FromError(err), Index: b.taken.GetIndex(),
+		Term: b.taken.GetTerm(), ClusterId: a.cfg.ClusterID, Generation: a.cfg.Generation, Pin: pin,
 	})
 }
 
 func (a *Archive) sweepBackups(ctx *runtime.Context) {
 	now := ctx.Now()
-	kept := a.backups[:0:0]
-	for _, b := range a.backups {
+	for _, b := range slices.Clone(a.backups) {
 		if now.Sub(b.since) > backupTimeout {
 			a.answerBackup(ctx, b, nil,
 				model.Errorf(model.CodeUnavailable, "backup",
 					"the snapshot of the catalog has made no progress for %v; try again", backupTimeout))
-			continue
-		}
-		kept = append(kept, b)
-		if now.Sub(b.requestedAt) >= backupAgain {
+		} else if now.Sub(b.requestedAt) >= backupAgain {
 			a.advanceBackup(ctx, b)
 		}
 	}
-	a.backups = kept
 }

@@ -1,6 +1,7 @@
 package compaction
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
-	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
 
@@ -22,6 +22,7 @@ type Config struct {
 	CatalogPath     string
 	CoordinatorPath string
 	WorkerPath      string
+	GatewayPath     string                                 // knows the pins of readers
 	RepairPath      string                                 // grants bandwidth
 	VolumePath      func(volume, generation uint64) string // of a volume's actor on its members
 }
@@ -38,20 +39,27 @@ type Compactor struct {
 	workers    []*messages.WorkerRow
 	job        *messages.JobRow // the compaction job, as the rows have it; nil: none
 	rows       map[uint64]*messages.VolumeRow
-	ids        []uint64             // of retiring volumes, in order
+	ids        []uint64             // of retiring volumes that no pin holds, in order
 	proposedAt map[uint64]time.Time // RetireVolume and DropVolume under way, by volume
 
 	pass             *pass
 	rest             time.Time       // earliest start of the next pass
 	idlePasses       int             // consecutive passes that moved nothing
 	loggedUnreadable map[uint64]bool // versions of the unreadable files already logged
-	short            map[string]bool // workers whose disk is short of space
+	space            rules.Space     // as of the newest rows
+	readers          readers
+	eviction         struct {
+		index  uint64    // of the last command
+		after  string    // where the next one continues
+		rest   time.Time // earliest start of the next one
+		futile bool      // the last one found nothing
+	}
 }
 
 // Intervals of the compactor.
 const (
 	compactEvery = 2 * time.Second
-	compactShort = time.Second            // while a disk is short of space
+	compactShort = 500 * time.Millisecond // while a disk is short of space
 	compactBusy  = 250 * time.Millisecond // while a volume is being emptied
 	compactSteps = 5 * time.Second        // timeout of one step
 )
@@ -63,7 +71,8 @@ func New(cfg Config) *Compactor {
 	return &Compactor{
 		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow),
 		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
-		short: make(map[string]bool),
+		space:   rules.Space{Disks: make(map[string]*messages.CapacityReport)},
+		readers: readers{nodes: make(map[string]*pinsOf)},
 	}
 }
 
@@ -80,7 +89,9 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 	case *messages.CommitReply:
 		c.OnOutcomes(ctx, m)
 	case *messages.CapacityReport:
-		c.short[m.Node] = placement.ShortOfSpace(m)
+		c.space.Disks[m.Node] = m
+	case *messages.ListPinsReply:
+		c.onPins(ctx, m)
 	case *messages.BandwidthGranted:
 		c.onBandwidth(ctx, m)
 	case *messages.ReadExtentReply:
@@ -94,7 +105,7 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// onCompactDue asks for the rows, unless a pass is under way.
+// onCompactDue begins a round.
 func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	pause := compactEvery
 	if slices.ContainsFunc(c.nodes, c.isShort) {
@@ -106,9 +117,10 @@ func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	ctx.After(pause, due{})
 	c.Expire(ctx.Now())
 	c.sweep(ctx)
-	if c.pass != nil {
-		return // the rows are read when it has ended
-	}
+	c.readRows(ctx)
+}
+
+func (c *Compactor) readRows(ctx *runtime.Context) {
 	c.next++
 	c.lookup = c.next
 	ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), messages.StatusLookup(c.lookup, &messages.ClusterStatus{}))
@@ -138,19 +150,35 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 			c.job = job
 		}
 	}
-	c.planVolumes(ctx, s.Volumes)
+	c.askReaders(ctx, s.Volumes)
+	c.space.Rows, c.space.Settings, c.space.Backups = s.Volumes, c.cluster.GetSettings(), c.cluster.GetPins()
+	c.space.Readers = c.readerPins()
+	c.planVolumes(ctx)
+	c.dropUnpinned(ctx)
+	report := c.space.Report()
+	report.Applied = s.Applied
+	if s.Evictable && c.evict(ctx, c.space.Evictions(c.nodes)) {
+		report.Reclaiming = true
+	}
+	report.Reclaiming = report.Reclaiming && c.job.GetState() != messages.JobState_PAUSED
+	ctx.Send(ctx.Runtime().Local(c.cfg.CoordinatorPath), report)
 }
 
-// planVolumes retires the volumes that are worth compacting, drops the empty retiring ones, and starts a pass over the
-// other retiring ones.
-func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow) {
-	rows = rules.Keeping(rows, license.Of(c.cluster.GetLicense()).SingleCopyTiers()) // none would lose copies
+// planVolumes retires the volumes that are worth compacting, and starts a pass over the retiring ones.
+func (c *Compactor) planVolumes(ctx *runtime.Context) {
 	clear(c.rows)
-	c.ids = c.ids[:0]
-	for _, row := range rows {
+	for _, row := range c.space.Rows {
 		c.rows[row.Id] = row
+	}
+	rows := rules.Keeping(c.space.Movable(), license.Of(c.cluster.GetLicense()).SingleCopyTiers())
+	c.ids = c.ids[:0]
+	var due []uint64
+	for _, row := range rows {
 		if row.State == messages.VolumeState_RETIRING {
 			c.ids = append(c.ids, row.Id)
+			if row.LiveBytes > 0 && (len(row.Lost) == 0 || slices.ContainsFunc(row.Members, whole)) {
+				due = append(due, row.Id)
+			}
 		}
 	}
 	if c.job.GetState() == messages.JobState_PAUSED {
@@ -162,17 +190,11 @@ func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow
 			c.retire(ctx, choice)
 		}
 	}
-	var named []uint64
-	for _, id := range c.ids {
-		if c.rows[id].LiveBytes <= 0 {
-			c.drop(ctx, id)
-		} else if len(c.rows[id].Lost) == 0 || slices.ContainsFunc(c.rows[id].Members, whole) {
-			named = append(named, id)
-		}
-	}
 	// actors/master/repair creates a job for the retiring volumes. Moves count against its bandwidth.
-	if len(named) > 0 && c.job != nil && !ctx.Now().Before(c.rest) {
-		c.begin(ctx, named)
+	if len(due) > 0 && c.pass == nil && c.job != nil && !ctx.Now().Before(c.rest) {
+		// The volume with the least to move frees its space first.
+		slices.SortStableFunc(due, func(a, b uint64) int { return cmp.Compare(c.rows[a].LiveBytes, c.rows[b].LiveBytes) })
+		c.begin(ctx, due)
 	}
 }
 
@@ -186,7 +208,7 @@ func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
 		}}}, nil)
 }
 
-func (c *Compactor) isShort(node string) bool { return c.short[node] }
+func (c *Compactor) isShort(node string) bool { return c.space.Short(node) }
 
 // drop proposes to drop a volume. The catalog refuses while any extent refers to it.
 func (c *Compactor) drop(ctx *runtime.Context, id uint64) {

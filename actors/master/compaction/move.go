@@ -156,8 +156,7 @@ func (c *Compactor) onRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 }
 
 // onBegun sends the content to the primary of the volume that was granted. The record carries session 0, which no
-// gateway uses, and the file's version (or the upload's id) as its sequence. That identifies its origin; it becomes
-// live only through the log.
+// gateway uses. It becomes live only through the log.
 func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 	for _, g := range r.Grants {
 		m := c.moveOf(g.Item, moveBeginning)
@@ -174,8 +173,7 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			&messages.AppendRecords{
 				Header: &messages.Header{Request: m.id}, Volume: g.Volume, Generation: g.Generation,
 				Items: []*messages.AppendItem{{
-					Item: m.id, Tenant: m.named.Tenant, Path: m.named.Path,
-					Sequence: max(m.named.Version, m.named.Upload), Part: uint32(m.named.Position), Body: m.body,
+					Item: m.id, Tenant: m.named.Tenant, Path: m.named.Path, Body: m.body,
 				}},
 			})
 	}
@@ -204,17 +202,25 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 		return
 	}
 	c.to(ctx, m, moveCommitting)
-	n := m.named
-	m.proposal = c.Propose(ctx,
-		&messages.Command{Kind: &messages.Command_MoveExtents{MoveExtents: &messages.MoveExtents{
+	cmd := &messages.Command{Kind: &messages.Command_MoveRecord{
+		MoveRecord: &messages.MoveRecord{From: m.named.Extent, To: m.extent},
+	}}
+	if n := m.named; !n.Indexed {
+		cmd.Kind = &messages.Command_MoveExtents{MoveExtents: &messages.MoveExtents{
 			Tenant: n.Tenant, Path: n.Path, Version: n.Version, Upload: n.Upload,
 			Moves: []*messages.ExtentMove{{Position: n.Position, From: n.Extent, To: m.extent}},
-		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			if c.pass != nil && !o.Dropped {
-				c.pass.moved++ // a refusal counts too: the file has changed meanwhile
-			}
-			c.end(ctx, m)
-		})
+		}}
+	}
+	m.proposal = c.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		if c.pass != nil && !o.Dropped {
+			c.pass.moved++ // a refusal counts too: the file has changed meanwhile
+		}
+		if m.named.Indexed && o.Result.GetId() != 0 { // further references are left
+			c.proceed(ctx, m)
+			return
+		}
+		c.end(ctx, m)
+	})
 }
 
 // prove requests the watermarks of the members that have not confirmed the record.

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
 // Limits of a pass.
 const (
-	passRows  = 256      // rows of the catalog in one page
+	passRows  = 256      // records in one page
 	passMoves = 64       // extents on their way at once
 	passBytes = 64 << 20 // of their content
 	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
@@ -31,7 +32,7 @@ const (
 	passFailures = 64
 )
 
-// pass is one walk over the catalog. It moves the extents of a fixed set of volumes, a bounded number at a time.
+// pass moves the live records of a fixed set of volumes, a bounded number at a time.
 type pass struct {
 	volumes   []uint64 // that are being emptied
 	after     string   // where the next page begins
@@ -113,7 +114,8 @@ func (c *Compactor) onPage(ctx *runtime.Context, request uint64, m *messages.Fin
 }
 
 // endPass ends the pass and schedules the next. If it found no extents, the remaining live bytes belong to manifests
-// that are being released. Each log entry releases a part of them, so even a refused drop makes progress.
+// that are being released. Each log entry releases a part of them, so even a refused drop makes progress. From cluster
+// version 5 on, Expire commands do that.
 func (c *Compactor) endPass(ctx *runtime.Context) {
 	p := c.pass
 	c.pass = nil
@@ -128,7 +130,9 @@ func (c *Compactor) endPass(ctx *runtime.Context) {
 	}
 	c.rest = time.Time{}
 	for _, id := range p.volumes {
-		c.drop(ctx, id)
+		if c.cluster.GetClusterVersion() < upgrade.Pins && c.rows[id] != nil {
+			c.drop(ctx, id)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/cluster/workers"
@@ -31,8 +32,14 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 			reason = c.short[tier]
 		}
 	}
+	if tier := c.fullTier(); ready && reason == "" && tier.Valid() {
+		reason = c.whyFull(tier)
+	}
 	if full {
 		reason = "every disk is full " + c.FullUpTo() + "; reads and deletes go on"
+		if advice := compaction.Advice(c.space); advice != "" {
+			reason += "; " + advice
+		}
 	}
 	if ready == c.ready && reason == c.reason {
 		return
@@ -47,7 +54,7 @@ func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int
 	m := &messages.MasterReady{
 		Node: string(ctx.Runtime().Node()), EpochGeneration: c.Cluster.GetGeneration(), EpochTerm: c.cfg.Term,
 		Ready: c.ready, Reason: c.reason, Cluster: c.Cluster, Address: ctx.Runtime().Address(),
-		Incarnation: ctx.Runtime().Incarnation(),
+		Incarnation: ctx.Runtime().Incarnation(), Space: c.space,
 	}
 	m.Capacity, m.Roster, m.RosterAfter = c.capacity(), c.roster.Newest(), after
 	m.Silent, m.SilentWorkers = c.silent(ctx.Now())

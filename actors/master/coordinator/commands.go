@@ -27,6 +27,7 @@ type proposal struct {
 	id     uint64     // number that the sender gave it
 	since  time.Time
 	waits  waits
+	frees  bool                                            // it may delete or replace content
 	effect effect                                          // on quotas
 	then   func(*runtime.Context, *messages.CommitOutcome) // of a command of the master, instead of to
 }
@@ -43,6 +44,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	}
 	out := &messages.Propose{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(m.Commands))}
 	to, now, date, bytes := ctx.Sender(), ctx.Now(), ctx.WallClock().UnixMilli(), 0
+	running := c.runningMs(now)
 	for _, cmd := range admitted(ctx, m) {
 		if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) {
 			ctx.Reply(&messages.CommitReply{
@@ -62,10 +64,12 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		c.next++
 		c.proposals[c.next] = &proposal{
 			to: to, id: cmd.Proposal, since: now, waits: waitsFor(cmd), effect: effectOf(cmd),
+			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil,
 		}
 		c.arrived(cmd)
 		own = messages.CopyCommand(own)
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
+		own.RunningMs = running
 		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
 		if bytes += messages.SizeAtMost(own); bytes > maxProposeBytes && len(out.Commands) > 0 {
 			ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), out)
@@ -85,7 +89,8 @@ func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile,
 		*messages.Command_MoveFile,
-		*messages.Command_ComposeFile, *messages.Command_ChangeVersion, *messages.Command_ChangeLink:
+		*messages.Command_ComposeFile, *messages.Command_ChangeVersion, *messages.Command_ChangeLink,
+		*messages.Command_Evict:
 		return c.Cluster.GetTerm() != c.cfg.Term
 	}
 	return false
@@ -93,16 +98,13 @@ func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 
 // arrived subtracts the content of a command from the outstanding bytes of its volumes.
 func (c *Coordinator) arrived(cmd *messages.Command) {
-	extents := slices.Concat(cmd.GetPutFile().GetExtents(), cmd.GetStageExtents().GetExtents())
-	for _, m := range cmd.GetMoveExtents().GetMoves() {
-		extents = append(extents, m.To)
-	}
+	extents := slices.Concat(cmd.GetPutFile().GetExtents(), cmd.GetStageExtents().GetExtents(), cmd.MovedTo())
 	for _, e := range extents {
 		for _, tier := range model.Tiers {
 			open := c.usable[tier]
 			for i := range open {
-				if open[i].Volume == e.Volume {
-					open[i].Outstanding = max(0, open[i].Outstanding-int64(e.BodyBytes))
+				if open[i].Volume == e.GetVolume() {
+					open[i].Outstanding = max(0, open[i].Outstanding-int64(e.GetBodyBytes()))
 				}
 			}
 		}
@@ -121,7 +123,7 @@ func (c *Coordinator) Propose(
 	c.next++
 	c.proposals[c.next] = &proposal{since: ctx.Now(), then: then}
 	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next
-	cmd.ProposedUnixMs = ctx.WallClock().UnixMilli()
+	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.runningMs(ctx.Now())
 	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.Propose{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
 	})
@@ -147,6 +149,9 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 			continue
 		}
 		c.applyQuotaOutcome(p, o)
+		if p.frees && o.Result.GetCode() == "" && !o.Result.GetCreated() {
+			c.freedAt = max(c.freedAt, o.Index)
+		}
 		if c.mustWait(p, o) {
 			c.held = append(c.held, o)
 			continue

@@ -70,6 +70,8 @@ type Coordinator struct {
 	quotas    quotas
 	shipped   journaled
 	expiry    expiry
+	space     *messages.SpaceReport // the compactor's newest
+	freedAt   uint64                // log index of the newest command of a client that may have left dead space
 
 	slowNodes []string // nodes with a slow disk, by the newest comparison
 	// wrongClocks are warnings about the clocks of nodes.
@@ -114,6 +116,8 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.deliver(ctx, m.Outcomes)
 	case *messages.CapacityReport:
 		c.onCapacity(ctx, m)
+	case *messages.SpaceReport:
+		c.space = m
 	case *messages.WrongClocks:
 		c.wrongClocks = m.Warnings
 	case *messages.LookupReply:
@@ -133,7 +137,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 	case housekeeping:
 		c.onHousekeeping(ctx)
 	case expiryDue:
-		c.onExpiryDue(ctx)
+		c.onExpiryDue(ctx, true)
 	case newcomersDue:
 		c.newcomers = false
 		c.volumes.Reconcile(ctx)
@@ -159,8 +163,8 @@ func (c *Coordinator) onStarted(ctx *runtime.Context) {
 	c.volumes.Reconcile(ctx)
 }
 
-// onCapacity stores the report of a worker's disk and passes it on. Bytes that were granted before no longer count as
-// outstanding: by now they have arrived, or the write was given up.
+// onCapacity stores the report of a worker's disk and passes it on. Bytes that were granted and have not arrived
+// count against this report, and no longer after it: by then they have arrived, or the write was given up.
 func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityReport) {
 	old := c.Space[m.Node]
 	c.Space[m.Node] = &placement.Space{Report: m, At: ctx.Now()}
@@ -170,6 +174,7 @@ func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityRepor
 	for _, open := range c.usable {
 		for i := range open {
 			if slices.Contains(c.grants[open[i].Volume].replicas, m.Node) {
+				c.Space[m.Node].Granted += uint64(open[i].Outstanding)
 				open[i].Outstanding = 0
 			}
 		}

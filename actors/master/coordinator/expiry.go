@@ -4,43 +4,95 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
-// expiry drives the catalog's expiry clock (cluster/catalog/expiry.go). It logs how much time has passed on this node's
-// monotonic clock, so the date plays no part.
+// expiry keeps the catalog's expiry clock (cluster/catalog/expiry.go) by this node's monotonic clock, so the date plays
+// no part, and logs an Expire when the catalog has work for it.
 type expiry struct {
-	pause   time.Duration // between two commands, as the catalog wants it; 0: it needs none
-	counted time.Time     // time up to here was logged; zero if the timer is off
-	busy    bool          // the last command removed something, so more may be due
+	zero    time.Time // when the expiry clock was 0, had it always run; zero: not known yet
+	dueMs   uint64    // on that clock, when the next Expire is due; 0: none is
+	applied uint64    // index of the last Expire; older rows say nothing of the next
+	rest    time.Time // no Expire is proposed before it
+	counted time.Time // before cluster version 5: the time up to here was logged
+	timer   bool      // an expiryDue is on its way
 }
 
 type expiryDue struct{}
 
-const expiryTick = 200 * time.Millisecond
+const (
+	// expiryPause lets other commands through between two Expire commands of a long run.
+	expiryPause = 10 * time.Millisecond
+	// expiryTimeout is how long an Expire may be without an outcome before the next one is proposed.
+	expiryTimeout = 5 * time.Second
+)
 
-// paceExpiry takes the pause from the catalog's status, and starts the timer if it is needed.
-func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterStatusReply) {
-	x := &c.expiry
-	if x.pause = time.Duration(status.ExpireAfterMs) * time.Millisecond; x.pause > 0 && x.counted.IsZero() {
-		x.counted = ctx.Now()
-		ctx.After(expiryTick, expiryDue{})
+// runningMs returns the time of the expiry clock, or 0 if it is not known.
+func (x *expiry) runningMs(now time.Time) uint64 {
+	if x.zero.IsZero() {
+		return 0
 	}
+	return uint64(now.Sub(x.zero).Milliseconds())
 }
 
-func (c *Coordinator) onExpiryDue(ctx *runtime.Context) {
-	x := &c.expiry
-	if x.pause == 0 {
-		*x = expiry{}
+// paceExpiry takes the clock and the time of the next Expire from the catalog's status.
+func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterStatusReply) {
+	x, now, logged := &c.expiry, ctx.Now(), status.Expiry.GetRunningMs()
+	// Before version 5, only Expire advances the clock, and it stands still while nothing can expire.
+	steps := status.Cluster.GetClusterVersion() < upgrade.Pins
+	if x.zero.IsZero() || logged > x.runningMs(now) {
+		x.zero = now.Add(-time.Duration(logged) * time.Millisecond)
+	}
+	if steps {
+		if x.counted.IsZero() || status.ExpireAfterMs == 0 {
+			x.counted = now
+		}
+		x.zero = x.counted.Add(-time.Duration(logged) * time.Millisecond)
+	}
+	if status.Applied < x.applied {
 		return
 	}
-	ctx.After(expiryTick, expiryDue{})
-	elapsed := ctx.Now().Sub(x.counted)
-	if elapsed < x.pause && !x.busy || c.Cluster.GetTerm() != c.cfg.Term {
+	if x.dueMs = 0; status.ExpireAfterMs > 0 {
+		x.dueMs = logged + status.ExpireAfterMs
+	}
+	c.onExpiryDue(ctx, false)
+}
+
+// onExpiryDue proposes an Expire if one is due, and sets a timer if one will be before the next round.
+func (c *Coordinator) onExpiryDue(ctx *runtime.Context, fired bool) {
+	x, now := &c.expiry, ctx.Now()
+	x.timer = x.timer && !fired
+	if x.dueMs == 0 || c.Cluster.GetTerm() != c.cfg.Term {
 		return
 	}
-	x.counted, x.busy = ctx.Now(), false
-	expire := &messages.Expire{ElapsedMs: uint64(elapsed.Milliseconds())}
+	wait := max(x.zero.Add(time.Duration(x.dueMs)*time.Millisecond).Sub(now), x.rest.Sub(now))
+	if wait > 0 {
+		if !x.timer && wait < c.cfg.ReconcileTick {
+			x.timer = true
+			ctx.After(wait, expiryDue{})
+		}
+		return
+	}
+	expire := &messages.Expire{}
+	if !x.counted.IsZero() {
+		expire.ElapsedMs, x.counted = uint64(now.Sub(x.counted).Milliseconds()), now
+	}
+	x.rest = now.Add(expiryTimeout)
 	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Expire{Expire: expire}},
-		func(_ *runtime.Context, o *messages.CommitOutcome) { x.busy = o.Result.GetId() > 0 })
+		func(ctx *runtime.Context, o *messages.CommitOutcome) {
+			x.applied, x.rest = max(x.applied, o.Index), ctx.Now().Add(expiryPause)
+			if o.Result.GetId() == 0 {
+				x.dueMs = 0
+			}
+			c.onExpiryDue(ctx, false)
+		})
+}
+
+// runningMs returns the time of the expiry clock for a command, or 0 if the cluster's commands carry none.
+func (c *Coordinator) runningMs(now time.Time) uint64 {
+	if c.Cluster.GetClusterVersion() < upgrade.Pins {
+		return 0
+	}
+	return c.expiry.runningMs(now)
 }

@@ -13,6 +13,7 @@ type grant struct {
 	generation         uint64
 	replicas           []string
 	replacementPending bool // a volume with more copies will soon replace it
+	headroom           bool // as in rules.Usable
 }
 
 // grant chooses a volume for a write, or returns why there is none.
@@ -38,13 +39,12 @@ func (c *Coordinator) grant(
 		}
 		gr := c.grants[open[i].Volume]
 		g.Volume, g.Generation, g.Primary, g.Members = open[i].Volume, gr.generation, gr.replicas[0], gr.replicas
-	case full && c.OthersHaveRoom(tier, ctx.Now()):
+	case full && !item.Reserved && c.OthersHaveRoom(tier, ctx.Now()):
 		c.volumes.Reconcile(ctx)
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"each open volume of tier %d has a replica on a full disk; others are being opened elsewhere", item.Tier))
 	case full || c.AllFull():
-		g.Error = messages.FromError(model.Errorf(model.CodeClusterFull, "begin",
-			"the disks are full %s; delete files or add space", c.FullUpTo()))
+		g.Error = messages.FromError(c.noRoom(tier))
 	case c.AllFailing() != "":
 		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"no disk takes new content; that of %s", c.AllFailing()))
@@ -73,7 +73,7 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 			Volume: u.Volume, Outstanding: load[u.Volume], End: int64(u.End), Reserve: u.Reserve,
 		})
 		c.grants[u.Volume] = grant{
-			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
+			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending, headroom: u.Headroom,
 		}
 	}
 }

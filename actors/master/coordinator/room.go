@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"fmt"
 	"slices"
 
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
@@ -26,23 +28,73 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 	return fit, full
 }
 
-// hasRoom reports whether every member of a volume can take an item. Compaction, which frees space in the end, may use
-// half of the reserve.
+// hasRoom reports whether every member of a volume has room for an item in the item's space class.
 func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
-	for _, node := range c.grants[volume].replicas {
+	g, fullShare := c.grants[volume], c.Cluster.GetSettings().GetFullUsedShare()
+	if g.headroom {
+		fullShare = 0
+	}
+	for _, node := range g.replicas {
 		s := c.Space[node]
 		if s == nil {
 			continue
 		}
-		room := s.Report.WritableBytes
+		room := placement.Room(s.Report, fullShare, model.Tier(item.Tier))
 		if item.Reserved {
-			room += (s.Report.FreeBytes - min(s.Report.FreeBytes, room)) / 2
+			room = int64(placement.CompactionRoom(s.Report))
 		}
-		if s.Granted+item.Bytes > room {
+		if int64(s.Granted+item.Bytes) > room {
 			return false
 		}
 	}
 	return true
+}
+
+// noRoom returns the error for a write for which the disks have no room. While space may be about to be freed, the
+// error tells the gateway to try again until the write's deadline.
+func (c *Coordinator) noRoom(tier model.Tier) error {
+	err := model.Errorf(model.CodeClusterFull, "begin", "%s", c.whyFull(tier))
+	if c.space.GetReclaiming() || c.space != nil && c.space.Applied < c.freedAt {
+		return err.With(model.DetailReason, model.ReasonReclaiming)
+	}
+	return err
+}
+
+// whyFull says that the disks have no room for a tier, and what to do.
+func (c *Coordinator) whyFull(tier model.Tier) string {
+	text := "the disks are full " + c.FullUpTo() + "; delete files or add space"
+	if _, full := c.withRoom(c.usable[model.TierCritical], smallWrite(model.TierCritical)); !full && !c.AllFull() &&
+		tier != model.TierCritical {
+		text = fmt.Sprintf("the disks are too full for tier %d, and the rest is kept for more valuable data; "+
+			"delete files, set a lifecycle rule, or add space", tier)
+	}
+	if advice := compaction.Advice(c.space); advice != "" {
+		text += "; " + advice
+	}
+	return text
+}
+
+func smallWrite(tier model.Tier) *messages.BeginItem {
+	return &messages.BeginItem{Tier: uint32(tier), Bytes: 1}
+}
+
+// fullTier returns the most valuable tier whose disks are nearly full with no space about to be freed, or TierUnset.
+func (c *Coordinator) fullTier() model.Tier {
+	fullShare := c.Cluster.GetSettings().GetFullUsedShare()
+	for _, tier := range model.Tiers {
+		nearlyFull := func(node string) bool {
+			s := c.Space[node]
+			return s != nil && s.Report.Failing == "" && placement.Room(s.Report, fullShare, tier) <
+				int64(min(model.MaxExtentBytes, placement.RoomForVolume(s.Report.TotalBytes)))
+		}
+		hasRoom := func(o placement.Open) bool {
+			return c.grants[o.Volume].headroom || !slices.ContainsFunc(c.grants[o.Volume].replicas, nearlyFull)
+		}
+		if len(c.usable[tier]) > 0 && !slices.ContainsFunc(c.usable[tier], hasRoom) && !c.space.GetReclaiming() {
+			return tier
+		}
+	}
+	return model.TierUnset
 }
 
 // take counts bytes as granted on a volume and on the disks of its members.

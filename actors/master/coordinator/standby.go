@@ -27,7 +27,8 @@ func waitsFor(cmd *messages.Command) waits {
 		file = k.CommitUpload.GetFile()
 	case *messages.Command_ComposeFile:
 		file = k.ComposeFile.GetFile()
-	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning, *messages.Command_ChangeLink:
+	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning, *messages.Command_ChangeLink,
+		*messages.Command_SetLifecycle:
 		return waitsIfHere
 	case *messages.Command_DeleteFile, *messages.Command_MoveFile:
 		return waitsIfHere

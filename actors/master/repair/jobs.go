@@ -211,7 +211,7 @@ func (r *Repair) driveCompaction(ctx *runtime.Context) {
 	var left, volumes uint64
 	var blockers []string
 	for _, row := range r.status.Volumes {
-		if row.State == messages.VolumeState_RETIRING {
+		if row.State == messages.VolumeState_RETIRING && !compaction.Emptied(row) {
 			left += uint64(max(0, row.LiveBytes))
 			volumes++
 			if compaction.Damaged(row) {

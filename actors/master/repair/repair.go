@@ -237,7 +237,7 @@ func (r *Repair) forget(now time.Time) {
 func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	now := ctx.Now()
 	in := replication.Input{
-		Rows: r.status.Volumes, Tiers: r.status.Cluster.Tiers,
+		Rows: r.status.Volumes, Tiers: r.status.Cluster.Tiers, Pins: r.status.Cluster.Pins,
 		ReplicationFactor: int(r.status.Cluster.ReplicationFactor),
 		Weights:           placement.WeightsOf(r.status.Cluster.Settings), Jobs: r.remembered(now),
 		Settings: r.status.Cluster.Settings,

@@ -1,6 +1,8 @@
 package volumes
 
 import (
+	"time"
+
 	"tiercel/actors/runtime"
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/placement"
@@ -8,20 +10,36 @@ import (
 	"tiercel/messages"
 )
 
-// reclaim seals open volumes whose content was deleted, if a member is short of space: then the compactor can drop
-// them.
-func (k *Keeper) reclaim(ctx *runtime.Context, r *round) {
-	room := func(node string) (writable, needed uint64) {
-		if s := k.Space[node]; s != nil && s.Report.Failing == "" {
-			return s.Report.WritableBytes, placement.RoomForVolume(s.Report.TotalBytes)
-		}
-		return 0, 0
-	}
+// reclaimAfter is how long an open volume must have been worth compacting before it is sealed, unless a disk is short
+// of space. It limits how many volumes a stream of overwrites goes through.
+const reclaimAfter = 20 * time.Second
+
+// reclaim seals open volumes with much dead content, so that the compactor can free it. before is the previous round:
+// what was appended since then is not dead, but on its way into the log.
+func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
+	dueSince := make(map[uint64]time.Time)
 	for _, row := range r.rows {
-		if compaction.SealToReclaim(row, room) {
-			k.sealOpen(ctx, r, row, "everything in it was deleted, and its disk is full")
+		end, disk, short := row.CommittedEnd, uint64(0), false
+		for _, m := range row.Members {
+			if before != nil {
+				end = max(end, before.reports[m.Node][row.Id].GetEnd())
+			}
+			if s := k.Space[m.Node]; s != nil {
+				disk = max(disk, s.Report.TotalBytes)
+				short = short || placement.Shortfall(s.Report, k.Cluster.GetSettings().GetFullUsedShare(), 0) > 0
+			}
+		}
+		if !compaction.SealToReclaim(row, end, disk, k.Cluster.GetSettings(), short) {
+			continue
+		}
+		if dueSince[row.Id] = k.dueSince[row.Id]; dueSince[row.Id].IsZero() {
+			dueSince[row.Id] = ctx.Now()
+		}
+		if short || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter {
+			k.sealOpen(ctx, r, row, "much of its content was deleted")
 		}
 	}
+	k.dueSince = dueSince
 }
 
 // sealOpen seals an open volume, unless a step for it is under way or no member has reported.

@@ -173,13 +173,14 @@ func (k *Keeper) finishRound(ctx *runtime.Context) {
 		Pending: k.pendingVolumes(ctx, r), Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
 		Weights: placement.WeightsOf(k.Cluster.GetSettings()),
 	})
+	before := k.last
 	k.last = r
 	usable = slices.DeleteFunc(usable, func(u rules.Usable) bool { return k.steps[u.Volume] != nil })
 	k.host.SetUsable(usable, short)
 	for i := range actions {
 		k.act(ctx, &actions[i])
 	}
-	k.reclaim(ctx, r)
+	k.reclaim(ctx, r, before)
 	k.reportLag(ctx, r)
 	k.host.RoundEnded(ctx)
 	if k.again {

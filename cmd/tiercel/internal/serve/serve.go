@@ -72,6 +72,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 			s.data.Dir.Identity().NodeID, s.s3Ready())
 		go s.offerLicense(ctx)
 		go s.redo(ctx)
+		go s.moveDueFiles(ctx)
 		s.stopLinks = s.links.start(ctx)
 	case err := <-s.halted:
 		return &haltedError{s.licence.explainRefusal(err, s.cfg.License, time.Now()), s.samePorts()}

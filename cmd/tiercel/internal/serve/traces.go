@@ -57,7 +57,7 @@ func (t tracedStore) Put(ctx context.Context, req *model.PutRequest) (*messages.
 
 // Content implements s3.Store.
 func (t tracedStore) Content(
-	ctx context.Context, tenant, path string, row *messages.FileRow, from uint64,
-) (io.Reader, error) {
-	return t.Store.Content(withOwnSpan(ctx), tenant, path, row, from)
+	ctx context.Context, tenant, path string, row *messages.FileRow, from, length uint64,
+) (io.ReadCloser, error) {
+	return t.Store.Content(withOwnSpan(ctx), tenant, path, row, from, length)
 }

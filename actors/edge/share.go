@@ -1,0 +1,58 @@
+package edge
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
+)
+
+// shareable returns the source of a copy if the copy can refer to its records, and nil if it must be written: in
+// another tier, before cluster version 5, or if a replica of the source is damaged or away.
+func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages.StatReply {
+	s, err := c.stat(ctx, &messages.Stat{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: req.Tenant, Path: req.CopyOf.Path,
+		VersionId: req.CopyOf.VersionID, WithVolumes: true, TierOf: req.Path,
+	})
+	tier := req.Tier
+	if tier == model.TierUnset {
+		tier = model.Tier(s.GetTierOf())
+	}
+	if err != nil || s.ClusterVersion < upgrade.Pins || model.Tier(s.Row.Tier) != tier || len(s.Away) > 0 ||
+		s.Row.ManifestExtents > maxSharedExtents {
+		return nil
+	}
+	for _, v := range s.Volumes {
+		if len(v.Lost) > 0 || len(v.Members) == 0 ||
+			slices.ContainsFunc(v.Members, (*messages.VolumeMember).GetDamaged) {
+			return nil
+		}
+	}
+	return s
+}
+
+// maxSharedExtents bounds the references that one log entry adds for a copy. That is 512 GiB in full extents.
+const maxSharedExtents = 1 << 16
+
+// share commits a copy that refers to the records of its source. It reads the body only if a digest needs it.
+func (p *putting) share(ctx context.Context, source *messages.StatReply) (*messages.PutReply, error) {
+	if p.req.Digest != nil {
+		if _, err := io.Copy(p.req.Digest, p.req.Body); err != nil {
+			return nil, bodyError(err)
+		}
+	}
+	p.size, p.crc, p.file.Tier = int64(source.Row.SizeBytes), source.Row.Crc32C, source.Row.Tier
+	p.describe()
+	reply, err := consult[*messages.PutReply](ctx, p.client, "copy", &messages.Put{
+		Header: &messages.Header{}, File: p.file, IdempotencyKey: p.req.IdempotencyKey,
+		Shares: &messages.SharedContent{Path: p.req.CopyOf.Path, VersionId: p.req.CopyOf.VersionID},
+	})
+	if err != nil {
+		return nil, err
+	}
+	reply.Volumes, reply.Row.Extents = source.Volumes, source.Row.Extents
+	return reply, nil
+}

@@ -1,0 +1,126 @@
+package compaction
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/actors/runtime"
+	rules "tiercel/cluster/compaction"
+	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
+)
+
+// Readers pin volumes in the memory of their own node, and the compactor asks all nodes before it drops an emptied
+// volume. A reader first makes its pin and then checks that the volume is not emptied. So either the reader sees that
+// it came too late, or the compactor sees the pin. This is the protocol of hazard pointers (Michael, 2004).
+
+const (
+	// pinsEvery is the least time between two requests for the same volumes.
+	pinsEvery = time.Second
+	// pinsTimeout is how long a node may be silent before volumes are dropped without its answer.
+	pinsTimeout = 15 * time.Second
+	// maxAsked limits the volumes of one request.
+	maxAsked = 1 << 15
+)
+
+// readers is what the compactor knows of the pins of readers.
+type readers struct {
+	first   map[uint64]uint64 // number of the first request that named an emptied volume
+	askedAt time.Time
+	nodes   map[string]*pinsOf
+}
+
+// pinsOf is what one node has answered.
+type pinsOf struct {
+	request uint64 // newest that it has answered
+	pins    []*messages.ReaderPin
+	waiting time.Time // when the oldest request that it has not answered was sent; zero: there is none
+}
+
+// askReaders asks all nodes which of the emptied volumes they have pinned.
+func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow) {
+	r, now := &c.readers, ctx.Now()
+	c.next++
+	req := &messages.ListPins{Header: &messages.Header{Request: c.next}}
+	first, news := make(map[uint64]uint64), false
+	for _, row := range rows {
+		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) && len(first) < maxAsked {
+			if first[row.Id] = r.first[row.Id]; first[row.Id] == 0 {
+				first[row.Id], news = c.next, true
+			}
+			req.Volumes = append(req.Volumes, row.Id)
+			if slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Node) }) {
+				req.Short = true
+			}
+		}
+	}
+	r.first = first
+	for i, node := range c.nodes {
+		n := r.nodes[node]
+		switch {
+		case c.workers[i].State == messages.WorkerState_LEFT || c.cluster.GetClusterVersion() < upgrade.Pins:
+			delete(r.nodes, node)
+			continue
+		case n == nil:
+			n = &pinsOf{}
+			r.nodes[node] = n
+		case len(first) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
+			n.pins = nil
+		}
+		if len(first) > 0 && (news || now.Sub(r.askedAt) >= pinsEvery) || !n.waiting.IsZero() && len(first) == 0 {
+			if n.waiting.IsZero() {
+				n.waiting = now
+			}
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.GatewayPath), req)
+		}
+	}
+	if news || now.Sub(r.askedAt) >= pinsEvery {
+		r.askedAt = now
+	}
+}
+
+func (n *pinsOf) silent(now time.Time) bool {
+	return !n.waiting.IsZero() && now.Sub(n.waiting) >= pinsTimeout
+}
+
+func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
+	n := c.readers.nodes[m.Node]
+	if request := m.Header.GetRequest(); n != nil && request > n.request && request <= c.next {
+		*n = pinsOf{request: request, pins: m.Pins}
+		c.dropUnpinned(ctx)
+	}
+}
+
+// dropUnpinned drops the emptied volumes for which every node has answered without a pin, or is silent.
+func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
+	answered, pinned := c.next, make(map[uint64]bool)
+	for _, n := range c.readers.nodes { // a minimum and a set: the order does not matter
+		if !n.silent(ctx.Now()) {
+			answered = min(answered, n.request)
+		}
+		for _, pin := range n.pins {
+			for _, id := range pin.Volumes {
+				pinned[id] = true
+			}
+		}
+	}
+	if c.job.GetState() == messages.JobState_PAUSED {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.readers.first)) {
+		if c.readers.first[id] <= answered && !pinned[id] && c.rows[id] != nil {
+			c.drop(ctx, id)
+		}
+	}
+}
+
+// readerPins returns the pins of readers by node.
+func (c *Compactor) readerPins() map[string][]*messages.ReaderPin {
+	pins := make(map[string][]*messages.ReaderPin)
+	for node, n := range c.readers.nodes { // a map: the order does not matter
+		pins[node] = n.pins
+	}
+	return pins
+}

@@ -1,0 +1,64 @@
+package catalog
+
+import (
+	"slices"
+	"strconv"
+
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// unfinishedPinSeconds is how long the pin of a backup lasts while its snapshot makes no progress.
+const unfinishedPinSeconds = 120
+
+// setPin makes, renews, completes or releases the pin of a backup. The result's id is 0 if backups get no pin.
+func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult {
+	cluster := c.nextCluster()
+	keep := min(cluster.GetSettings().GetBackupKeepSeconds(), model.MaxKeepSeconds)
+	i := slices.IndexFunc(cluster.Pins, func(p *messages.BackupPin) bool { return p.Id == set.GetId() })
+	switch {
+	case i >= 0:
+	case set.GetId() != 0 || set.GetRelease():
+		return refuse("no_pin", "id", decimal(set.GetId()))
+	case keep == 0:
+		return &messages.CommandResult{}
+	case len(cluster.Pins) >= MaxBackupPins:
+		return refuse("pins_full", "pins", strconv.Itoa(MaxBackupPins))
+	default:
+		i, cluster.Pins = len(cluster.Pins), append(cluster.Pins, &messages.BackupPin{Id: e.index})
+	}
+	pin := cluster.Pins[i]
+	switch {
+	case set.GetRelease():
+		cluster.Pins = slices.Delete(cluster.Pins, i, i+1)
+	case set.GetSnapshot() != 0 && set.Snapshot < pin.Id:
+		return badField("snapshot")
+	case set.GetSnapshot() == 0 && pin.Snapshot != 0: // a late renewal
+	default:
+		if pin.Snapshot = max(pin.Snapshot, set.GetSnapshot()); pin.Snapshot == 0 {
+			keep = unfinishedPinSeconds
+		}
+		pin.ExpiresAtMs, pin.UntilUnixMs = c.expiry.RunningMs+keep*1000, e.cmd.ProposedUnixMs+int64(keep)*1000
+	}
+	c.setCluster(cluster)
+	return &messages.CommandResult{Id: pin.Id, ModifiedUnixMs: pin.UntilUnixMs}
+}
+
+// expirePins removes the pins whose time is over.
+func (c *Catalog) expirePins() {
+	over := func(p *messages.BackupPin) bool { return p.ExpiresAtMs <= c.expiry.RunningMs }
+	if slices.ContainsFunc(c.cluster.Pins, over) {
+		cluster := c.nextCluster()
+		cluster.Pins = slices.DeleteFunc(cluster.Pins, over)
+		c.setCluster(cluster)
+	}
+}
+
+// checkUnpinned refuses to drop a volume that a backup needs.
+func (c *Catalog) checkUnpinned(row *messages.VolumeRow) *messages.CommandResult {
+	if compaction.Pinned(c.cluster.Pins, row) {
+		return refuse("volume_pinned", "volume", decimal(row.Id))
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package compaction
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"tiercel/cluster/placement"
+	"tiercel/messages"
+)
+
+// Space is what decides which dead space can be freed, and which must be.
+type Space struct {
+	Rows     []*messages.VolumeRow
+	Settings *messages.Settings
+	Backups  []*messages.BackupPin
+	// Readers has the pins of readers on emptied volumes, by node.
+	Readers map[string][]*messages.ReaderPin
+	Disks   map[string]*messages.CapacityReport // by worker
+}
+
+func (s *Space) shortfall(node string, freeing uint64) uint64 {
+	return placement.Shortfall(s.Disks[node], s.Settings.GetFullUsedShare(), freeing)
+}
+
+// Short reports whether the disk of a worker is short of space.
+func (s *Space) Short(node string) bool { return s.shortfall(node, 0) > 0 }
+
+// Movable returns the rows that Plan should look at. It leaves out the emptied volumes that pins hold. On a disk that
+// is short of space it also leaves out the sealed volumes that a backup holds: to compact them would take more space.
+func (s *Space) Movable() []*messages.VolumeRow {
+	read := s.read()
+	return slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
+		if Emptied(row) {
+			return read[row.Id] || Pinned(s.Backups, row)
+		}
+		return row.State == messages.VolumeState_SEALED && Pinned(s.Backups, row) && !Damaged(row) &&
+			(row.LiveBytes == 0 || onShortDisk(row, s.Short))
+	})
+}
+
+// read returns the volumes that readers have pinned.
+func (s *Space) read() map[uint64]bool {
+	read := make(map[uint64]bool)
+	for _, pins := range s.Readers { // a set: the order does not matter
+		for _, pin := range pins {
+			for _, id := range pin.Volumes {
+				read[id] = true
+			}
+		}
+	}
+	return read
+}
+
+// deadBytes returns the bytes of one copy of a volume that nothing refers to.
+func deadBytes(row *messages.VolumeRow) uint64 {
+	return uint64(max(0, int64(max(row.SealedEnd, row.CommittedEnd))-row.LiveBytes))
+}
+
+// freeable reports whether a volume will be compacted if its disk is short of space and no pin holds it.
+func (s *Space) freeable(row *messages.VolumeRow) bool {
+	if row.State == messages.VolumeState_OPEN {
+		var disk uint64
+		for _, m := range row.Members {
+			disk = max(disk, s.Disks[m.Node].GetTotalBytes())
+		}
+		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, true)
+	}
+	share := min(DeadShareOf(s.Settings), ShortDeadShare)
+	return row.LiveBytes == 0 || len(row.Lost) == 0 && !Damaged(row) &&
+		(row.State == messages.VolumeState_RETIRING || share > 0 && deadShare(row) >= share)
+}
+
+// Evictions returns how many bytes eviction should make dead on each worker, in the order of nodes. Dead bytes that
+// pins hold count as freed: to evict more files would not free them sooner.
+func (s *Space) Evictions(nodes []string) (needs []*messages.Evict_Need) {
+	freeing := make(map[string]uint64)
+	for _, row := range s.Rows {
+		if s.freeable(row) {
+			for _, m := range row.Members {
+				freeing[m.Node] += deadBytes(row)
+			}
+		}
+	}
+	for _, node := range nodes {
+		if bytes := s.shortfall(node, freeing[node]); bytes > 0 {
+			needs = append(needs, &messages.Evict_Need{Node: node, Bytes: bytes})
+		}
+	}
+	return needs
+}
+
+// maxReportedPins limits the pins of a report, which is a part of every announcement of the master.
+const maxReportedPins = 16
+
+// Report sums up the dead space, and the pins that hold some of it.
+func (s *Space) Report() *messages.SpaceReport {
+	r, read := &messages.SpaceReport{}, s.read()
+	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_BACKUP; kind++ {
+		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
+	}
+	dead, counted := make(map[uint64]uint64), make(map[[2]uint64]bool)
+	hold := func(pin *messages.SpaceReport_Pin, volume uint64) {
+		pin.Bytes += dead[volume]
+		if key := [2]uint64{uint64(pin.Kind), volume}; !counted[key] && pin.Kind > 0 && int(pin.Kind) <= len(r.ByKind) {
+			counted[key] = true
+			r.ByKind[pin.Kind-1].Bytes += dead[volume]
+		}
+	}
+	for _, row := range s.Rows {
+		dead[row.Id] = deadBytes(row) * uint64(len(row.Members))
+		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {
+			r.PinnedBytes += dead[row.Id]
+		} else if s.freeable(row) && onShortDisk(row, s.Short) {
+			r.Reclaiming = true
+		}
+	}
+	for _, b := range s.Backups {
+		pin := &messages.SpaceReport_Pin{Kind: messages.PinKind_PIN_BACKUP, Id: b.Id, UntilUnixMs: b.UntilUnixMs}
+		for _, row := range s.Rows {
+			if Holds(b, row) {
+				hold(pin, row.Id)
+			}
+		}
+		r.Pins = append(r.Pins, pin)
+	}
+	for _, node := range slices.Sorted(maps.Keys(s.Readers)) {
+		for _, p := range s.Readers[node] {
+			pin := &messages.SpaceReport_Pin{Kind: p.Kind, Node: node, Tenant: p.Tenant, Path: p.Path}
+			for _, id := range p.Volumes {
+				hold(pin, id)
+			}
+			r.Pins = append(r.Pins, pin)
+		}
+	}
+	r.Pins = slices.DeleteFunc(r.Pins, func(p *messages.SpaceReport_Pin) bool { return p.Bytes == 0 })
+	slices.SortStableFunc(r.Pins, func(a, b *messages.SpaceReport_Pin) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	r.Pins = r.Pins[:min(len(r.Pins), maxReportedPins)]
+	return r
+}

@@ -1,0 +1,102 @@
+package lifecycle
+
+import (
+	"cmp"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// OrphanSeconds is how long a part stays whose upload has no record. A node that replays lost changes may store the
+// parts before the record.
+const OrphanSeconds = 600
+
+// File is a current file, an old version, a delete marker, or the record or a part of an upload.
+type File struct {
+	Path string
+	Row  *messages.FileRow
+	// BornMs is when it began to age, on the catalog's expiry clock. It is negative for a file older than that clock.
+	BornMs int64
+	// Versioned is true if a deletion at its path keeps an old version, and so frees no space.
+	Versioned bool
+}
+
+// Plan is what the rules will do with a file. Times are milliseconds of the expiry clock; 0 means never.
+type Plan struct {
+	RemoveAt uint64
+	MoveAt   uint64
+	Tier     uint32 // to which it moves
+	// EvictRank orders the files that may be evicted, the oldest first. It is 0 for all others.
+	EvictRank uint64
+}
+
+// For returns the actions that apply to a path. Each comes from the rule with the longest prefix that sets it.
+func (r Rules) For(path string) (a Actions) {
+	for _, rule := range r { // of the prefixes of one path, the longer ones come later
+		if !strings.HasPrefix(path, rule.Prefix) {
+			continue
+		}
+		a.ExpireSeconds = cmp.Or(rule.ExpireAfterSeconds, a.ExpireSeconds)
+		a.AbortSeconds = cmp.Or(rule.AbortUploadsAfterSeconds, a.AbortSeconds)
+		a.Evict, a.RemoveMarkers = a.Evict || rule.Evict, a.RemoveMarkers || rule.RemoveDeleteMarkers
+		if rule.MoveToTier != 0 {
+			a.Tier, a.MoveSeconds = rule.MoveToTier, rule.MoveAfterSeconds
+		}
+		if rule.KeepVersionsSeconds != nil {
+			a.KeepSeconds = *rule.KeepVersionsSeconds
+		}
+	}
+	return a
+}
+
+// Actions has the fields of a LifecycleRule as they apply to one path.
+type Actions struct {
+	ExpireSeconds, MoveSeconds, KeepSeconds, AbortSeconds uint64
+	Tier                                                  uint32
+	Evict, RemoveMarkers                                  bool
+}
+
+// Plan returns what the rules will do with a file. uploadSeconds is the setting uploads.expire_after_seconds.
+func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
+	at := func(seconds uint64) uint64 {
+		return uint64(max(1, f.BornMs+int64(min(seconds, model.MaxKeepSeconds))*1000))
+	}
+	unlessNever := func(seconds uint64) uint64 {
+		if seconds == 0 {
+			return 0
+		}
+		return at(seconds)
+	}
+	switch {
+	case strings.HasPrefix(f.Path, model.UploadsDir):
+		return Plan{RemoveAt: unlessNever(cmp.Or(r.For(targetOf(f.Row)).AbortSeconds, uploadSeconds))}
+	case strings.HasPrefix(f.Path, model.PartsDir):
+		return Plan{RemoveAt: at(min(cmp.Or(uploadSeconds, OrphanSeconds), OrphanSeconds))}
+	case model.InRecordsDir(f.Path):
+		return Plan{}
+	}
+	a := r.For(f.Path)
+	switch {
+	case f.Row.DeleteMarker && a.RemoveMarkers:
+		return Plan{RemoveAt: at(0)}
+	case f.Row.Old():
+		return Plan{RemoveAt: unlessNever(a.KeepSeconds)}
+	}
+	p.RemoveAt = unlessNever(a.ExpireSeconds)
+	if a.Tier != 0 && a.Tier != f.Row.Tier {
+		p.MoveAt, p.Tier = at(a.MoveSeconds), a.Tier
+	}
+	if a.Evict && f.Row.Tier == uint32(model.TierRebuildable) && !f.Versioned && f.Row.SizeBytes > 0 {
+		p.EvictRank = at(model.MaxKeepSeconds) // positive also for the oldest file
+	}
+	return p
+}
+
+// targetOf returns the path of the file that an upload will make, or "" for the upload of a link.
+func targetOf(record *messages.FileRow) string {
+	if bucket := record.Meta[model.MetaBucket]; bucket != "" {
+		return "/" + bucket + "/" + record.Meta[model.MetaKey]
+	}
+	return record.Meta[model.MetaTarget]
+}

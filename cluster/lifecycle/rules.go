@@ -1,0 +1,79 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Rules are the rules of one tenant, ordered by prefix. Neither the slice nor a rule is changed in place.
+type Rules []*messages.LifecycleRule
+
+// At returns the rule with exactly this prefix, or nil.
+func (r Rules) At(prefix string) *messages.LifecycleRule {
+	if i := slices.IndexFunc(r, func(rule *messages.LifecycleRule) bool { return rule.Prefix == prefix }); i >= 0 {
+		return r[i]
+	}
+	return nil
+}
+
+// After returns the rules as they are after a valid change, and how many of the present ones it removes.
+func (r Rules) After(set *messages.SetLifecycle) (next Rules, removed int) {
+	next = slices.DeleteFunc(slices.Clone(r), func(rule *messages.LifecycleRule) bool { return replaces(set, rule) })
+	removed, next = len(r)-len(next), append(next, set.Rules...)
+	slices.SortFunc(next, func(a, b *messages.LifecycleRule) int { return strings.Compare(a.Prefix, b.Prefix) })
+	return next, removed
+}
+
+func replaces(set *messages.SetLifecycle, rule *messages.LifecycleRule) bool {
+	return rule.GetPrefix() == set.Prefix || set.Below && strings.HasPrefix(rule.GetPrefix(), set.Prefix)
+}
+
+// Acts reports whether a rule sets any action.
+func Acts(r *messages.LifecycleRule) bool {
+	return r.ExpireAfterSeconds != 0 || r.MoveToTier != 0 || r.Evict || r.KeepVersionsSeconds != nil ||
+		r.RemoveDeleteMarkers || r.AbortUploadsAfterSeconds != 0
+}
+
+// BadField returns the first invalid field of a change, and what it must be. The field is "" if there is none.
+func BadField(set *messages.SetLifecycle) (field, mustBe string) {
+	const prefix = `the beginning of a path, such as "/cache/", outside of ` + model.RecordsDir
+	if !validPrefix(set.GetPrefix()) {
+		return "prefix", prefix
+	}
+	seen := make(map[string]bool, len(set.Rules))
+	for _, r := range set.Rules {
+		switch {
+		case !replaces(set, r) || !validPrefix(r.Prefix):
+			return "prefix", prefix
+		case seen[r.Prefix]:
+			return "prefix", "different for each rule"
+		case !Acts(r) && len(r.Source) == 0:
+			return "rule", "one with at least one action"
+		case r.MoveToTier > uint32(model.TierRebuildable) || r.MoveToTier == 0 && r.MoveAfterSeconds != 0:
+			return "move_to_tier", "1, 2 or 3"
+		case max(r.ExpireAfterSeconds, r.MoveAfterSeconds, r.GetKeepVersionsSeconds(), r.AbortUploadsAfterSeconds) >
+			model.MaxKeepSeconds:
+			return "age", "at most 100 years"
+		case len(r.Source) > model.MaxRuleSourceBytes:
+			return "source", fmt.Sprintf("at most %d bytes", model.MaxRuleSourceBytes)
+		}
+		seen[r.Prefix] = true
+	}
+	return "", ""
+}
+
+// Invalid returns the error for a result of BadField, or nil if there is no bad field.
+func Invalid(field, mustBe string) error {
+	if field == "" {
+		return nil
+	}
+	return model.Errorf(model.CodeInvalidArgument, "lifecycle", "the %s must be %s", field, mustBe)
+}
+
+func validPrefix(prefix string) bool {
+	return prefix != "" && model.CheckPrefix(prefix) == nil && !model.InRecordsDir(prefix)
+}

@@ -1,0 +1,50 @@
+package placement
+
+import (
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Space classes (docs/design.md "Space"): as a disk fills, tier 3 is rejected first, then tier 2, then tier 1. What is
+// left then belongs to repair and compaction.
+
+// tierMargin is the share of a disk's usable space that a tier leaves to the more valuable ones.
+var tierMargin = [...]float64{model.TierCritical: 0, model.TierImportant: 0.05, model.TierRebuildable: 0.10}
+
+// Room returns how many more bytes clients may write to a disk in a tier. It is negative if the disk is fuller than
+// that. fullShare is the setting disk.full_used_share, or 0 where it does not apply.
+func Room(r *messages.CapacityReport, fullShare float64, t model.Tier) int64 {
+	room := int64(r.WritableBytes)
+	if fullShare > 0 && fullShare < 1 {
+		room = min(room, int64(r.FreeBytes)-int64(float64(r.TotalBytes)*(1-fullShare)))
+	}
+	return room - int64(float64(usable(r, room))*tierMargin[t])
+}
+
+// usable returns what volumes may take of a disk with this much room. Other programs may take the rest.
+func usable(r *messages.CapacityReport, room int64) int64 { return max(0, int64(r.UsedBytes)+room) }
+
+// CompactionRoom returns how many bytes compaction and the archive may write to a disk now: all that is writable, and
+// half of what is left of the reserve. Compaction frees more than it writes, and waits for the archive to do so.
+func CompactionRoom(r *messages.CapacityReport) uint64 {
+	if r.Failing != "" {
+		return 0
+	}
+	return r.WritableBytes + (r.FreeBytes-min(r.FreeBytes, r.WritableBytes))/2
+}
+
+// Shortfall returns how many bytes should be freed on a disk, once `freeing` bytes are. It is 0 unless the disk is
+// about to reject tier 3. Then it is a twentieth of the usable space more than the least, so that it is not short again
+// at once.
+func Shortfall(r *messages.CapacityReport, fullShare float64, freeing uint64) uint64 {
+	if r.GetTotalBytes() == 0 || r.Failing != "" {
+		return 0
+	}
+	space := usable(r, Room(r, fullShare, model.TierCritical))
+	missing := max(int64(RoomForVolume(r.TotalBytes)), space/100) - Room(r, fullShare, model.TierRebuildable) -
+		int64(freeing)
+	if missing <= 0 {
+		return 0
+	}
+	return uint64(missing + space/20)
+}
