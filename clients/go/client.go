@@ -1,11 +1,13 @@
 package tiercel
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -39,6 +41,13 @@ type Options struct {
 	Conns       int              // connections kept for reuse; zero: 16
 	// OnRetry is called for each attempt that failed and will be repeated after wait. It may be called concurrently.
 	OnRetry func(err error, wait time.Duration)
+	// AllowStale accepts reads from a node that has no master, which may be out of date. Without it such a read is
+	// retried, and then fails with no_master.
+	AllowStale bool
+	// OnStale is called when AllowStale accepts a read, at most once a minute; nil: the warning goes to slog.
+	OnStale func(warning string)
+	// StaleTimeout limits the retries of a read after its first unchecked response; zero: only Timeout does.
+	StaleTimeout time.Duration
 	// BackOff is the first pause between attempts; zero: 100 ms.
 	BackOff   time.Duration
 	UserAgent string // empty: "tiercel-go"
@@ -66,6 +75,11 @@ type Client struct {
 	http      *http.Client
 	connected atomic.Bool  // a server has accepted a connection, so the address is right
 	needed    atomic.Int64 // the timeout that the last successful call needed; the next one begins with it
+
+	allowStale   bool
+	onStale      func(string)
+	staleTimeout time.Duration
+	warnedStale  atomic.Pointer[time.Time]
 }
 
 // New checks the options and makes a client; it does not connect. The error is
@@ -102,6 +116,9 @@ func New(o Options) (*Client, error) {
 	if o.OnRetry == nil {
 		o.OnRetry = func(error, time.Duration) {}
 	}
+	if o.OnStale == nil {
+		o.OnStale = func(warning string) { slog.Warn("tiercel: stale read", "reason", warning) }
+	}
 	transport := &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           dialConn,
@@ -123,8 +140,8 @@ func New(o Options) (*Client, error) {
 	life, end := context.WithCancel(context.Background())
 	return &Client{
 		servers: nodes, life: life, end: end, learns: o.Learn, tenant: o.Tenant, token: o.Token, timeout: o.Timeout,
-		backOff: o.BackOff, onRetry: o.OnRetry,
-		agent: o.UserAgent, words: o.Words,
+		backOff: o.BackOff, onRetry: o.OnRetry, agent: o.UserAgent, words: o.Words,
+		allowStale: o.AllowStale, onStale: o.OnStale, staleTimeout: cmp.Or(o.StaleTimeout, o.Timeout),
 		http: &http.Client{
 			Transport: transport,
 			// The API never redirects; following one would send data somewhere else.
@@ -242,6 +259,12 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	}
 	if c.learns {
 		c.learn()
+	}
+	if isUnchecked(resp) && resp.StatusCode < 500 && k.needsCheck() { // a 404 or 412 may be out of date, too
+		if err := c.checkStale(k); err != nil {
+			_ = resp.Body.Close()
+			return nil, err
+		}
 	}
 	if resp.StatusCode >= 300 {
 		defer resp.Body.Close()

@@ -27,6 +27,10 @@
 // deletes and a Writer's batches have none. A repeat after a lost answer can therefore undo what
 // another client has done to the same path in between.
 //
+// A node without a master serves reads from its own catalog, which may be out of date. The client treats such a
+// response as no_master, unless Options.AllowStale is set. Status, Workers, Jobs and Events always return it, with the
+// field Unchecked set.
+//
 // With several servers the next attempt goes at once to another one; there is a pause only
 // when all have failed. All calls then stay with the server that answers. With Options.Learn
 // a client that is in use for a while learns the other nodes of the cluster from the first.

@@ -39,6 +39,8 @@ type failure struct {
 	unfit bool
 	// stalled: the server accepted the connection, but did not begin its answer in time.
 	stalled bool
+	// stale: the server has no master, and its response was unchecked.
+	stale bool
 }
 
 func (f *failure) Error() string { return f.err.Error() }
@@ -215,7 +217,7 @@ func (c *Client) answerError(k *call, resp *http.Response) error {
 	if wire.Error.RequestID != "" && resp.StatusCode >= 500 {
 		_ = e.With("request_id", wire.Error.RequestID)
 	}
-	f := &failure{err: e, server: k.server}
+	f := &failure{err: e, server: k.server, stale: isUnchecked(resp) && k.needsCheck()}
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests:
 		f.again = true

@@ -21,6 +21,8 @@ const (
 	// PAX records of an entry whose file could not be read.
 	paxError   = "TIERCEL.error"
 	paxMessage = "TIERCEL.message"
+	// paxUnchecked marks an entry like the header marks a response. A node can lose its master in mid-archive.
+	paxUnchecked = "TIERCEL.unchecked"
 )
 
 // Gather reads many small files with few requests. It yields one pair for each path, in their
@@ -82,9 +84,18 @@ func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
 	defer resp.Body.Close()
 	archive := tar.NewReader(&watched{Reader: resp.Body, watch: w})
 	for len(g.paths) > 0 {
-		content, missing, err := nextFile(archive)
+		h, content, err := nextFile(archive)
 		if err != nil {
 			return g.c.transportError(ctx, k, err)
+		}
+		if h.PAXRecords[paxUnchecked] != "" {
+			if err := g.c.checkStale(k); err != nil {
+				return err
+			}
+		}
+		var missing *model.Error
+		if code := h.PAXRecords[paxError]; code != "" {
+			missing = &model.Error{Op: k.op, Code: model.Code(code), Message: h.PAXRecords[paxMessage]}
 		}
 		if missing != nil && temporary(missing.Code) {
 			return &failure{err: missing, again: true, server: k.server}
@@ -107,23 +118,20 @@ func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// nextFile reads one entry of the archive: a file, or why there is none.
-func nextFile(archive *tar.Reader) (content []byte, missing *model.Error, err error) {
-	h, err := archive.Next()
+// nextFile reads one entry of the archive.
+func nextFile(archive *tar.Reader) (h *tar.Header, content []byte, err error) {
+	h, err = archive.Next()
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	if code := h.PAXRecords[paxError]; code != "" {
-		return nil, &model.Error{Op: "read files", Code: model.Code(code), Message: h.PAXRecords[paxMessage]}, nil
-	}
 	if h.Size > maxRecordBytes { // a large file: allocate only as data arrives
 		content, err = io.ReadAll(archive)
-		return content, nil, err
+		return h, content, err
 	}
 	content = make([]byte, h.Size)
 	_, err = io.ReadFull(archive, content)
-	return content, nil, err
+	return h, content, err
 }

@@ -24,7 +24,7 @@ type attempt func(timeout time.Duration) (progress bool, err error)
 // repeat tries each server in turn, with a pause between rounds. It stops on success, on a permanent error, or after
 // Options.Timeout without progress. An attempt that may have taken effect is retried only if repeatable is set.
 func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try attempt) error {
-	var failingSince time.Time
+	var failingSince, staleSince time.Time
 	var last *failure // of an attempt that was answered
 	pause, elsewhere := c.backOff, 0
 	needed, stalls := max(firstStallTimeout, time.Duration(c.needed.Load())), 0
@@ -51,8 +51,13 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		if f.ambiguous && !repeatable {
 			return c.notRepeated(op, f)
 		}
-		last = f
+		if last == nil || !last.stale || !f.unreachable { // a node without a master explains more than a dead one
+			last = f
+		}
 		now := time.Now()
+		if !last.stale || progress || staleSince.IsZero() {
+			staleSince = now
+		}
 		switch {
 		case progress: // some time before now
 			failingSince, pause, elsewhere, stalls = now, c.backOff, 0, 0
@@ -69,14 +74,15 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		}
 		elsewhere = 0
 		if !f.again {
-			return c.unreached(f)
+			return c.unreached(last)
 		}
 		wait := max(jitter(pause), f.err.RetryAfter)
 		pause = min(2*pause, maxBackOff)
-		if now.Add(wait).After(failingSince.Add(c.timeout)) {
-			return gaveUp(op, f, number)
+		next := now.Add(wait)
+		if next.Sub(failingSince) > c.timeout || last.stale && next.Sub(staleSince) > c.staleTimeout {
+			return gaveUp(op, last, number)
 		}
-		c.onRetry(err, wait)
+		c.onRetry(last, wait)
 		if !sleep(ctx, wait) {
 			return c.outOfTime(ctx, op, last, number+1)
 		}

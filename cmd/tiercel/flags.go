@@ -21,12 +21,15 @@ const defaultServer = "http://127.0.0.1:8880"
 // maxJobs bounds parallel transfers: each has a connection and a buffer.
 const maxJobs = 1024
 
+// staleTimeout is how long a read waits for a master unless --timeout is given. A failover takes a few seconds.
+const staleTimeout = 10 * time.Second
+
 // remote holds the flags of every verb that calls a server.
 type remote struct {
 	server, tenant, output string
 	access                 clientAccess
 	timeout                time.Duration
-	quiet                  bool
+	quiet, allowStale      bool
 	jobs                   int
 
 	conn *tiercel.Client // made from the flags by clientVerb
@@ -44,6 +47,8 @@ func (r *remote) addTo(flags *pflag.FlagSet) {
 	addOutput(flags, &r.output)
 	flags.DurationVar(&r.timeout, "timeout", tiercel.DefaultTimeout,
 		"give up on a file or call after this `DURATION` without progress, retries included")
+	flags.BoolVar(&r.allowStale, "allow-stale", false,
+		"read from a node that has no master, with a warning; its data may be out of date")
 	flags.BoolVarP(&r.quiet, "quiet", "q", false, "no progress and no notes")
 }
 
@@ -62,7 +67,7 @@ var clientWords = strings.NewReplacer(
 	"in Options.Authorities", "with --tls-ca", "Options.Certificate", "--tls-cert and --tls-key",
 	"in Options.Token", "with --token, or in TIERCEL_TOKEN", "of Options.Token",
 	"of --token (or TIERCEL_TOKEN)", "Options.Token", "--token, or TIERCEL_TOKEN",
-	"look with List", "look with tiercel ls",
+	"Options.AllowStale", "--allow-stale", "look with List", "look with tiercel ls",
 	"/cluster/workers lists them", "'tiercel workers' lists them",
 	"/cluster/jobs lists them", "'tiercel jobs' lists them",
 	"leave X-Tenant-ID out", "leave --tenant (or TIERCEL_TENANT) out",
@@ -92,7 +97,10 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 	}
 	o := tiercel.Options{
 		Server: r.server, Learn: true, Tenant: r.tenant, Timeout: r.timeout, Conns: r.jobs, UserAgent: "tiercel-cli",
-		Words: clientWords,
+		Words: clientWords, AllowStale: r.allowStale, OnStale: func(text string) { a.printError("warning: " + text) },
+	}
+	if !c.Flags().Changed("timeout") {
+		o.StaleTimeout = staleTimeout
 	}
 	if !r.quiet {
 		o.OnRetry = (&retryNote{a: a}).note

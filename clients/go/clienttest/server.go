@@ -51,9 +51,11 @@ type Fault struct {
 	CutAfter   int  // a download breaks after this many bytes
 	IgnoreRange,
 	OmitChecksum bool
-	Stall  bool                     // the answer never comes
-	Refuse func(path string) string // code for one file of a batch; empty: none
-	Before func()
+	// Unchecked marks the response as a node without a master does.
+	Unchecked bool
+	Stall     bool                     // the answer never comes
+	Refuse    func(path string) string // code for one file of a batch; empty: none
+	Before    func()
 }
 
 // Server is the fake. Its fields may be changed between requests under Lock.
@@ -187,6 +189,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	s.Unlock()
 	if fault.Before != nil {
 		fault.Before()
+	}
+	if fault.Unchecked {
+		w.Header().Set("X-Storage-Consistency", "unchecked")
 	}
 	switch {
 	case fault.ResetFirst:

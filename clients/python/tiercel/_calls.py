@@ -12,6 +12,7 @@ import random
 import socket
 import ssl
 import time
+import warnings
 from dataclasses import dataclass
 from typing import Any, Dict, List, Mapping, Optional, Union
 from urllib.parse import quote, urlencode
@@ -22,6 +23,8 @@ from .errors import (
     NOTHING_DONE,
     DeadlineExceeded,
     OutcomeUnknown,
+    StaleRead,
+    StaleReadWarning,
     TiercelError,
     Unauthenticated,
     Unavailable,
@@ -46,6 +49,7 @@ class Settings:
     ca: Optional[str]
     certificate: Optional[str]
     key: Optional[str]
+    allow_stale: bool = False
     met: bool = False  # a server has answered at least once
 
 
@@ -108,6 +112,7 @@ class Calls:
         target = BASE + quote(path, safe="/-._~") + ("?" + urlencode(query, quote_via=quote) if query else "")
         all_headers = self._headers(headers or {})
         backoff, elsewhere, maybe_done = Backoff(self.settings.patience), 0, False
+        stale: Optional[StaleRead] = None
         while True:
             index = self._now % len(self.settings.servers)
             try:
@@ -120,6 +125,8 @@ class Calls:
                 body_left = not isinstance(body, Body) or body.repeatable or not body.begun
                 if not failed.again or not body_left or failed.ambiguous and not repeatable:
                     raise error from failed.__cause__
+                if error.status or isinstance(error, StaleRead):
+                    stale = error if isinstance(error, StaleRead) else None
             if self._now % len(self.settings.servers) == index:  # another thread may have moved on already
                 self._now = index + 1
             elsewhere += 1
@@ -129,7 +136,15 @@ class Calls:
             if not met and isinstance(error, Unavailable) and not error.status:
                 raise error  # far more often a wrong address than a restart
             elsewhere = 0
-            backoff.wait(error)
+            backoff.wait(stale or error)  # a node without a master explains more than a dead one
+
+    def check_stale(self, server: str) -> Optional[StaleRead]:
+        """Returns the error for an unchecked read. With allow_stale it warns and returns None."""
+        problem = f"{server} has no master, so its data may be out of date"
+        if self.settings.allow_stale:
+            warnings.warn(problem, StaleReadWarning, stacklevel=2)
+            return None
+        return StaleRead(f"{problem}; use another node, or accept stale data with allow_stale=True")
 
     def _headers(self, headers: Mapping[str, str]) -> Dict[str, str]:
         s = self.settings
@@ -173,6 +188,12 @@ class Calls:
                 raise
             raise _Failed(OutcomeUnknown(f"the connection to {server} broke: {e}"), again=True, ambiguous=True) from e
         self.settings.met = True
+        is_read = method in ("GET", "HEAD") or target == BASE + "/batch/read"
+        if is_read and answer.status < 500 and answer.headers.get("X-Storage-Consistency") == "unchecked":
+            stale = self.check_stale(server)  # a 404 or 412 may be out of date, too
+            if stale:
+                answer.close()
+                raise _Failed(stale, again=True)
         if answer.status < 300:
             return answer
         error = _error(answer)

@@ -60,7 +60,7 @@ def _read(calls: Calls, paths: List[str], piece: Piece = None) -> Iterator[Union
     at, backoff = 0, Backoff(calls.settings.patience)
     while at < len(paths):
         with _ask(calls, paths[at:], piece=piece) as answer:
-            found = entries(io.BufferedReader(answer, 256 << 10))
+            found = entries(io.BufferedReader(answer, 256 << 10), lambda: calls.check_stale(answer.server))
             while at < len(paths):
                 try:
                     entry = next(found)
@@ -113,7 +113,8 @@ def _fill(calls: Calls, paths: List[str], out: np.ndarray, header: bytes, size: 
     """Reads files into the rows of out. Usually all have the same header, and numpy copies them at once."""
     import numpy as np
 
-    archive = _ask(calls, paths, whole=True).data
+    answer = _ask(calls, paths, whole=True)
+    archive = answer.data
     stride = BLOCK + size + -size % BLOCK
     if len(archive) == stride * len(paths) + 2 * BLOCK and b"'fortran_order': False" in header:
         rows = np.frombuffer(archive, np.uint8, stride * len(paths)).reshape(len(paths), stride)
@@ -124,7 +125,7 @@ def _fill(calls: Calls, paths: List[str], out: np.ndarray, header: bytes, size: 
         ):
             out.reshape(len(paths), -1).view(np.uint8)[:] = rows[:, BLOCK + len(header) : BLOCK + size]
             return
-    found = list(entries(io.BytesIO(archive)))
+    found = list(entries(io.BytesIO(archive), lambda: calls.check_stale(answer.server)))
     if any(map(_again, found)):
         found = list(_read(calls, paths))
     for row, (path, entry) in enumerate(zip(paths, found)):

@@ -153,7 +153,7 @@ class Answer(io.RawIOBase):
         self.data = b""  # the body, if it was asked for as a whole
         self.size = int(response.headers.get("Content-Length") or 0)
         self._left = None if response.chunked else response.length
-        self._connections, self._server, self._conn, self._response = connections, server, conn, response
+        self._connections, self.server, self._conn, self._response = connections, server, conn, response
 
     def readable(self) -> bool:
         return True
@@ -162,18 +162,18 @@ class Answer(io.RawIOBase):
         try:
             n = self._response.readinto(buffer)
         except http.client.HTTPException as e:
-            raise ConnectionError(f"the answer of {self._server} broke off") from e
+            raise ConnectionError(f"the answer of {self.server} broke off") from e
         if self._left is not None:
             self._left -= n
             if n == 0 and len(buffer) and self._left > 0:
-                raise ConnectionError(f"the answer of {self._server} broke off, {self._left} bytes before its end")
+                raise ConnectionError(f"the answer of {self.server} broke off, {self._left} bytes before its end")
         return n
 
     def readall(self) -> bytes:
         try:
             data = self._response.read()
         except http.client.HTTPException as e:
-            raise ConnectionError(f"the answer of {self._server} broke off") from e
+            raise ConnectionError(f"the answer of {self.server} broke off") from e
         self._left = 0
         return data
 
@@ -184,7 +184,7 @@ class Answer(io.RawIOBase):
         if self._left == 0:
             self._response.read()  # lets http.client see the end
         if self._response.isclosed() and not self._response.will_close:
-            self._connections.give(self._server, self._conn)
+            self._connections.give(self.server, self._conn)
         else:
             self._response.close()
             self._conn.close()

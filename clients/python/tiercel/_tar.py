@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import io
-from typing import Dict, Iterator, Tuple, Union
+from typing import Callable, Dict, Iterator, Optional, Tuple, Union
 
 from .errors import TiercelError, error_of
 
 BLOCK = 512
 
 
-def entries(stream: io.BufferedIOBase) -> Iterator[Union[bytes, TiercelError]]:
-    """Yields the content of each entry, or why there is none. An archive without its end raises ConnectionError."""
+def entries(
+    stream: io.BufferedIOBase, check_stale: Callable[[], Optional[TiercelError]]
+) -> Iterator[Union[bytes, TiercelError]]:
+    """Yields the content of each entry, or why there is none. An archive without its end raises ConnectionError.
+
+    A node can lose its master in mid-archive. `check_stale` returns the error for an unchecked entry, if any.
+    """
     pax: Dict[str, str] = {}
     while True:
         header = _exactly(stream, BLOCK)
@@ -30,7 +35,8 @@ def entries(stream: io.BufferedIOBase) -> Iterator[Union[bytes, TiercelError]]:
             pax = dict(_records(content))
         else:
             code = pax.get("TIERCEL.error")
-            yield error_of(0, {"code": code, "message": pax.get("TIERCEL.message")}) if code else content
+            stale = check_stale() if "TIERCEL.unchecked" in pax else None
+            yield stale or (error_of(0, {"code": code, "message": pax.get("TIERCEL.message")}) if code else content)
             pax = {}
 
 

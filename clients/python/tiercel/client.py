@@ -45,6 +45,8 @@ class Client:
     tenant    whose files these are; without it, TIERCEL_TENANT
     timeout   seconds that a server may take without sending or receiving a byte
     patience  seconds for which failed requests are repeated, for example while a new master is elected
+    allow_stale   accept reads from a node that has no master, with a StaleReadWarning; they may be out of date.
+              Without it they are retried for `patience` seconds, and then raise StaleRead
     ca        file with the authority of the servers' certificates (PEM); without it, TIERCEL_TLS_CA
     certificate, key   files with this client's certificate; without them, TIERCEL_TLS_CERT and TIERCEL_TLS_KEY
     """
@@ -57,6 +59,7 @@ class Client:
         tenant: Optional[str] = None,
         timeout: float = 60.0,
         patience: float = 60.0,
+        allow_stale: bool = False,
         ca: Optional[str] = None,
         certificate: Optional[str] = None,
         key: Optional[str] = None,
@@ -69,6 +72,7 @@ class Client:
                 tenant=tenant if tenant is not None else env("TIERCEL_TENANT", ""),
                 timeout=timeout,
                 patience=patience,
+                allow_stale=allow_stale,
                 ca=ca or env("TIERCEL_TLS_CA"),
                 certificate=certificate or env("TIERCEL_TLS_CERT"),
                 key=key or env("TIERCEL_TLS_KEY"),

@@ -134,6 +134,16 @@ class Unavailable(TiercelError, ConnectionError):
     code = "unavailable"
 
 
+class StaleRead(Unavailable):
+    """The node has no master, so its data may be out of date. `allow_stale=True` accepts such reads."""
+
+    code = "no_master"
+
+
+class StaleReadWarning(UserWarning):
+    """`allow_stale=True` has accepted a read that may be out of date."""
+
+
 class OutcomeUnknown(TiercelError, ConnectionError):
     """The write may have happened or not: read the file to find out."""
 

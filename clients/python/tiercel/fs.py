@@ -7,7 +7,7 @@ from typing import Any, Dict, List
 import fsspec
 
 from .client import Client
-from .errors import NotFound
+from .errors import InvalidArgument, NotFound
 from .types import FileInfo
 
 
@@ -20,7 +20,7 @@ class TiercelFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
     def __init__(self, servers: Any = None, **options: Any) -> None:
         ours = {
             name: options.pop(name)
-            for name in ("token", "tenant", "timeout", "patience", "ca", "certificate", "key")
+            for name in ("token", "tenant", "timeout", "patience", "allow_stale", "ca", "certificate", "key")
             if name in options
         }
         super().__init__(**options)
@@ -50,6 +50,28 @@ class TiercelFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             if next(self.client.list(path + "/"), None) is None:
                 raise
         return _folder(path)
+
+    # The inherited forms of the next five methods take any error for a missing file, also StaleRead.
+
+    def exists(self, path: str, **_: Any) -> bool:
+        return self._type(path) is not None
+
+    lexists = exists
+
+    def isfile(self, path: str) -> bool:
+        return self._type(path) == "file"
+
+    def isdir(self, path: str) -> bool:
+        return self._type(path) == "directory"
+
+    def walk(self, path: str, *args: Any, **options: Any) -> Any:
+        return super().walk(path, *args, **{"on_error": _raise_unless_missing, **options})
+
+    def _type(self, path: str) -> Any:
+        try:
+            return self.info(path)["type"]
+        except (NotFound, InvalidArgument):
+            return None
 
     def _open(self, path: str, mode: str = "rb", **_: Any) -> Any:
         return self.client.open(self._strip_protocol(path), mode)
@@ -88,6 +110,11 @@ class TiercelFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
 
     def modified(self, path: str) -> Any:
         return self.client.stat(self._strip_protocol(path)).modified_at
+
+
+def _raise_unless_missing(error: Exception) -> None:
+    if not isinstance(error, NotFound):
+        raise error
 
 
 def _file(f: FileInfo) -> Dict[str, Any]:

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/clients/go/clienttest"
+)
+
+func TestUncheckedReads_NeedAllowStale(t *testing.T) {
+	c := newCLI(t)
+	c.stdin = "old"
+	c.must("put", "-", "/d/f")
+	c.server.Fault = func(*http.Request) clienttest.Fault { return clienttest.Fault{Unchecked: true} }
+	for _, args := range [][]string{{"get", "/d/f", "-"}, {"ls", "/d/"}} {
+		o := c.run(append(args, "--timeout", "1s")...)
+		assert.Equal(t, exitFailed, o.status, args)
+		assert.Empty(t, o.stdout)
+		assert.Contains(t, o.stderr, "accept stale data with --allow-stale")
+
+		o = c.run(append(args, "--allow-stale", "--quiet")...)
+		assert.Equal(t, exitDone, o.status, args)
+		assert.NotEmpty(t, o.stdout)
+		assert.Equal(t, "tiercel: warning: "+c.server.URL+" has no master, so its data may be out of date\n", o.stderr)
+	}
+}
