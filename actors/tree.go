@@ -2,6 +2,7 @@ package actors
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -47,6 +48,7 @@ type Options struct {
 	HeartbeatInterval  time.Duration        // of a worker to the master; the master's is Tick × HeartbeatTicks
 	Join               []string             // rpc addresses to contact for joining
 	Discovers          bool                 // Discovered will be called with more of them
+	RandomPort         bool                 // the system chose the rpc port
 	AppendTimeout      time.Duration        // primary's timeout for a follower
 	BrakeShare         float64              // share of missing workers for the storm brake
 	ArchiveEvery       time.Duration        // between two pieces of the commit journal; 0: no archive of the catalog
@@ -140,6 +142,8 @@ type tree struct {
 	data *Data
 	opt  Options
 	boot uint64 // random per process
+	// addressWarning is set by the member, and reported by the worker.
+	addressWarning atomic.Pointer[messages.Warning]
 }
 
 // masterInterval returns the interval of the leader's heartbeats and of the master's announcements.
@@ -156,6 +160,7 @@ func (t *tree) member() runtime.Actor {
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,
 		HoldsLog: t.data.holdsLog, Found: t.data.found, License: t.opt.License.GetLicense(), Announced: t.opt.Announced,
+		RandomPort: t.opt.RandomPort, Warn: t.addressWarning.Store,
 	})
 }
 
@@ -220,6 +225,9 @@ func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(CatalogPath) }
 func (t *tree) notices() (out []*messages.Warning) {
 	if g := t.data.GaveUp; g != nil {
 		out = append(out, warning.LogGivenUp.Newf("%s", g.Notice()))
+	}
+	if w := t.addressWarning.Load(); w != nil {
+		out = append(out, w)
 	}
 	if t.opt.Notices != nil {
 		out = append(out, t.opt.Notices()...)

@@ -36,6 +36,9 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 	case id.SupersededBy != 0:
 		ctx.Runtime().Halt(superseded(id.SupersededBy, "another node"))
 		return
+	case id.RefusedAddress != "" && id.RefusedAddress == own:
+		ctx.Runtime().Halt(foundedByMistake("another cluster expected one of its nodes at this address, " + own))
+		return
 	case id.ClusterID == "" && len(m.greeted) == 0 && len(m.cfg.Join) == 0 && !m.cfg.Discovers:
 		ctx.Runtime().Halt(model.Errorf(model.CodeInvalidArgument, "join",
 			"this node must join a cluster and knows no node of it; name one with --join"))
@@ -115,6 +118,10 @@ func (m *Member) admitted(ctx *runtime.Context) {
 
 // onGreetReply records what another node knows of the cluster. It ends this process if the node may not take part.
 func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
+	if r.Header.GetRequest() == addressRequest {
+		m.onCallerRoster(ctx, r)
+		return
+	}
 	if !m.forUs(r.Boot) {
 		return
 	}

@@ -38,6 +38,10 @@ type Config struct {
 	License *messages.LicenseRow
 	// Announced, if not nil, is called with the reason why this node is not admitted yet.
 	Announced func(ready bool, reason string)
+	// RandomPort is true if the system chose the node's port. A cluster that expects a node there is a coincidence.
+	RandomPort bool
+	// Warn sets the warning about the node's address; nil clears it.
+	Warn func(*messages.Warning)
 }
 
 // How long the first round of greetings lasts, and limits.
@@ -89,8 +93,9 @@ type Member struct {
 	checks      map[uint64]*check
 	rosterSync  rosterSync
 	// moved has the nodes that were heard at an address that the log does not have yet.
-	moved    map[string]bool
-	settings sentSettings
+	moved        map[string]bool
+	settings     sentSettings
+	addressCheck addressCheck
 }
 
 // peer is what is known of another node.
@@ -138,6 +143,10 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.onAreYouThere(ctx, msg)
 	case *messages.IAmHere:
 		m.onIAmHere(ctx, msg)
+	case *messages.ListWorkersReply:
+		m.onExpectedWorker(ctx, msg)
+	case *messages.ClusterStatusReply:
+		m.onOwnStatus(ctx, msg)
 	case *messages.AskFounding:
 		m.onAskFounding(ctx, msg)
 	case checkDue:

@@ -32,6 +32,7 @@ func (m *Member) serve(ctx *runtime.Context) {
 		}
 		m.findMaster(ctx)
 	}
+	m.checkAddress(ctx)
 	if !now.Before(m.beatAt) {
 		m.beat(ctx)
 	}

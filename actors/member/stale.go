@@ -26,7 +26,7 @@ func (m *Member) noteStale(ctx *runtime.Context, times uint64, reason error) {
 
 func (m *Member) onStaleNoted(ctx *runtime.Context, n *staleNoted) {
 	if n.err != nil {
-		ctx.Log().Error("cannot record in node.yaml that this directory is an old copy", "error", n.err)
+		ctx.Log().Error("cannot record in node.yaml why this node must not start", "error", n.err)
 	}
 	ctx.Runtime().Halt(n.reason)
 }

@@ -22,6 +22,17 @@ type Counters struct {
 	UnreachablePeers   atomic.Uint64 // messages to a node without address or network
 	RefusedFrames      atomic.Uint64 // system messages and malformed frames from peers
 	LinkOverflows      atomic.Uint64 // messages to a peer that does not keep up
+
+	misdirectedFrom atomic.Pointer[string] // see Context.TakeMisdirected
+}
+
+// TakeMisdirected returns the address of the latest sender of a request for another node, which had this node's
+// address before. It returns "" if there was none since the last call.
+func (c *Context) TakeMisdirected() string {
+	if from := c.shell.host.Counters().misdirectedFrom.Swap(nil); from != nil {
+		return *from
+	}
+	return ""
 }
 
 // Count increments a counter and reports whether to log the event. That is true at powers of two only, so that a flood

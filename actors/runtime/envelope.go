@@ -82,7 +82,7 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 	const op = "receive from another node"
 	counters := host.Counters()
 	name := protoreflect.FullName(e.GetType())
-	if e.GetTo() != 0 && e.GetTo() != mark(host.Node()) {
+	if misdirected(host, e) {
 		return nil, &counters.Misdirected, model.Errorf(model.CodeUnavailable, op,
 			"the %s is for another node, which had this address before", name)
 	}
@@ -101,6 +101,11 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 			e.GetType(), err)
 	}
 	return msg, nil, nil
+}
+
+// misdirected reports whether an Envelope is for another node, which had this address before.
+func misdirected(host Host, e *messages.Envelope) bool {
+	return e.GetTo() != 0 && e.GetTo() != mark(host.Node())
 }
 
 // introduces lists the messages with which processes identify each other. They skip the incarnation check here, and

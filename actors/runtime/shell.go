@@ -49,6 +49,8 @@ func (s *Shell) Receive(inner actor.Context) {
 	case *messages.Envelope:
 		if opened := Open(s.host, m); opened != nil {
 			s.deliver(opened)
+		} else if from := s.ctx.Sender(); from != nil && misdirected(s.host, m) {
+			s.host.Counters().misdirectedFrom.Store(new(from.Address))
 		}
 	case *actor.Started:
 		s.actor = s.producer()

@@ -36,6 +36,7 @@ var (
 	Unprotected         = declare("unprotected", Warning, "tiercel certs --help")
 	AuditFailing        = declare("audit_failing", Warning, "")
 	PeerUnreachable     = declare("peer_unreachable", Warning, "")
+	AddressConflict     = declare("address_conflict", Critical, "tiercel server --help")
 	LogGivenUp          = declare("log_given_up", Info, "")
 	ChangesRedone       = declare("changes_redone", Warning, "")
 	Other               = declare("other", Warning, "")

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -165,7 +166,11 @@ func Move(nodes ...*Node) error {
 // All returns Nodes and the nodes from Add.
 func (c *Cluster) All() []*Node { return slices.Concat(c.Nodes, c.later) }
 
-// FreePorts asks the system for ports that nobody listens on right now.
+// usedPorts has the ports that FreePorts has returned.
+var usedPorts sync.Map
+
+// FreePorts asks the system for ports that nobody listens on right now. It returns no port twice: a cluster keeps
+// calling the port of a killed node, and a new founder there would stop.
 func FreePorts(n int) ([]int, error) {
 	var ports []int
 	var open []net.Listener
@@ -174,13 +179,16 @@ func FreePorts(n int) ([]int, error) {
 			_ = l.Close() // only the number was wanted
 		}
 	}()
-	for range n {
+	for len(ports) < n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
 		}
 		open = append(open, l)
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+		port := l.Addr().(*net.TCPAddr).Port
+		if _, used := usedPorts.LoadOrStore(port, true); !used {
+			ports = append(ports, port)
+		}
 	}
 	return ports, nil
 }

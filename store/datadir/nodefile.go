@@ -56,6 +56,8 @@ type NodeFile struct {
 	// StaleAt is set when this directory was refused as a copy or an old backup, because its node had been started more
 	// often elsewhere: it is that number of starts. Later starts of this directory do not make it newer.
 	StaleAt uint64 `yaml:"stale_at,omitempty"`
+	// RefusedAddress is an address at which this node must not start, because another cluster expects a node there.
+	RefusedAddress string `yaml:"refused_address,omitempty"`
 	// RestoredDisk says how other nodes noticed that this disk was restored from an older state, or is "". The log may
 	// lack entries that this node had confirmed, so it is given up as soon as the other voters are enough.
 	RestoredDisk string `yaml:"restored_disk,omitempty"`
@@ -88,6 +90,9 @@ func (n NodeFile) checksum() string {
 	}
 	if n.StaleAt != 0 {
 		text += fmt.Sprintf(" stale %d", n.StaleAt)
+	}
+	if n.RefusedAddress != "" {
+		text += fmt.Sprintf(" refused %q", n.RefusedAddress)
 	}
 	if n.RestoredDisk != "" {
 		text += fmt.Sprintf(" restored %q", n.RestoredDisk)

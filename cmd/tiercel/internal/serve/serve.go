@@ -218,7 +218,7 @@ func (s *serving) options() actors.Options {
 	opt.ElectionTicks = max(10, 9*opt.HeartbeatTicks/2)
 	opt.HeartbeatInterval, opt.Join, opt.Failover = s.cfg.HeartbeatInterval, s.cfg.Join, s.cfg.Failover
 	opt.License, opt.LicenseKeys = s.founding(), s.licence.keys
-	opt.Discovers = s.finder != nil
+	opt.Discovers, opt.RandomPort = s.finder != nil, portOf(s.cfg.RPC) == "0"
 	opt.ArchiveEvery = s.cfg.JournalInterval
 	// An upload must not expire while its client is allowed to pause.
 	opt.UploadIdle = max(opt.UploadIdle, s.cfg.StallTimeout+2*stepTimeout)
