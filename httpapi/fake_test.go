@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/history"
@@ -17,14 +18,15 @@ import (
 // fakeGateway keeps files in a map and honours conditions as apply would. Its
 // hooks let a test put an error or an observer into any call.
 type fakeGateway struct {
-	mu          sync.Mutex
-	files       map[string]*fakeFile // tenant\x00path
-	contents    map[uint64][]byte    // by volume: one per version
-	version     uint64
-	extentBytes int
-	remote      bool // all content is on other nodes
-	now         time.Time
-	backup      fakeBackup
+	mu           sync.Mutex
+	files        map[string]*fakeFile // tenant\x00path
+	contents     map[uint64][]byte    // by volume: one per version
+	version      uint64
+	extentBytes  int
+	remote       bool // all content is on other nodes
+	now          time.Time
+	backup       fakeBackup
+	pins, unpins atomic.Int64
 
 	onStat   func(path string) error
 	onRead   func(e *messages.Extent, from, to uint64) error
@@ -201,6 +203,20 @@ func (g *fakeGateway) ReadExtent(_ context.Context, e *messages.Extent, from, to
 }
 
 func (g *fakeGateway) Remote(*messages.Extent) bool { return g.remote }
+
+func (g *fakeGateway) Pin(context.Context, messages.PinKind, string, string, []*messages.Extent) (model.Pin, error) {
+	g.pins.Add(1)
+	return &fakePin{g: g}, nil
+}
+
+type fakePin struct {
+	g    *fakeGateway
+	once sync.Once
+}
+
+func (*fakePin) Renew(context.Context) {}
+
+func (p *fakePin) Release(context.Context, time.Duration) { p.once.Do(func() { p.g.unpins.Add(1) }) }
 
 func (g *fakeGateway) Delete(
 	_ context.Context, tenant, path string, cond *messages.Conditions,

@@ -174,7 +174,7 @@ func (c *call) readVersionList(scope string) (*messages.List, error) {
 	case text == "now":
 		req.AtUnixUs = math.MaxInt64
 	case err == nil:
-		req.AtUnixUs = at.UnixMicro()
+		req.AtUnixUs = max(at.UnixMicro(), 1)
 	default:
 		return nil, badQuery("at=%q must be \"now\" or a time such as 2026-12-24T18:00:00Z", clip(text))
 	}

@@ -2106,7 +2106,7 @@ type List struct {
 	// The page begins with the versions of `after` whose id is lower, even inside of a group. 0: after the path, or after
 	// its group if it has one.
 	AfterVersion  uint64        `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	AtUnixUs      int64         `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
+	AtUnixUs      int64         `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`              // a positive time, the highest int64 for "now", or ListReply.at_unix_us
 	OnePath       bool          `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
 	DirectoryFile string        `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
 	Lifecycle     *SetLifecycle `protobuf:"bytes,12,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"`
@@ -2229,19 +2229,21 @@ func (x *List) GetLifecycle() *SetLifecycle {
 }
 
 type ListReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	Files         []*ListedFile          `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"`
-	Prefixes      []string               `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
-	Next          string                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"` // empty: the end
-	Unchecked     bool                   `protobuf:"varint,6,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
-	NextVersion   uint64                 `protobuf:"varint,7,opt,name=next_version,json=nextVersion,proto3" json:"next_version,omitempty"` // to pass as after_version
-	AtUnixUs      int64                  `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`        // of a MOMENT: to pass for further pages. Later writes never change what it shows
-	Rules         []*VersioningRow       `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
-	Lifecycle     []*LifecycleRule       `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
-	Effect        *LifecycleEffect       `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
-	Moves         []*DueMove             `protobuf:"bytes,12,rep,name=moves,proto3" json:"moves,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Header      *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error       *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Files       []*ListedFile          `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"`
+	Prefixes    []string               `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	Next        string                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"` // empty: the end
+	Unchecked   bool                   `protobuf:"varint,6,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	NextVersion uint64                 `protobuf:"varint,7,opt,name=next_version,json=nextVersion,proto3" json:"next_version,omitempty"` // to pass as after_version
+	// Of a MOMENT: to pass for further pages. Later writes never change what it shows. StampTime returns its time. From
+	// cluster version 5 on it is the whole stamp with the sign bit set, because a clock can show a time twice.
+	AtUnixUs      int64            `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
+	Rules         []*VersioningRow `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
+	Lifecycle     []*LifecycleRule `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
+	Effect        *LifecycleEffect `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
+	Moves         []*DueMove       `protobuf:"bytes,12,rep,name=moves,proto3" json:"moves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -202,7 +202,7 @@ type LinkRow struct {
 	Terms               *LinkTerms             `protobuf:"bytes,2,opt,name=terms,proto3" json:"terms,omitempty"`
 	Peer                string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`                       // id of the other cluster
 	Dial                *LinkDial              `protobuf:"bytes,4,opt,name=dial,proto3" json:"dial,omitempty"`                       // only in the cluster that drives the link
-	ClockUs             uint64                 `protobuf:"varint,5,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"` // highest time of any stamp
+	ClockUs             uint64                 `protobuf:"varint,5,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"` // highest time of any stamp; unused from cluster version 5 on
 	Changes             uint64                 `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`                // counts the changes that were queued
 	Queues              []*LinkBacklog         `protobuf:"bytes,7,rep,name=queues,proto3" json:"queues,omitempty"`                   // by LinkQueue
 	Report              *LinkReport            `protobuf:"bytes,8,opt,name=report,proto3" json:"report,omitempty"`

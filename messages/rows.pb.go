@@ -1169,6 +1169,7 @@ type VersionClock struct {
 	NewestStamp   uint64                 `protobuf:"varint,1,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`
 	EraStarts     []uint64               `protobuf:"varint,2,rep,packed,name=era_starts,json=eraStarts,proto3" json:"era_starts,omitempty"` // the first stamp of each era after the first
 	EditedAt      uint64                 `protobuf:"varint,3,opt,name=edited_at,json=editedAt,proto3" json:"edited_at,omitempty"`           // log index of the newest change of a rule, or deletion of a version
+	Span          *ClockSpan             `protobuf:"bytes,4,opt,name=span,proto3" json:"span,omitempty"`                                    // the newest span; empty before cluster version 5. ExpiredRow has the earlier ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1224,6 +1225,66 @@ func (x *VersionClock) GetEditedAt() uint64 {
 	return 0
 }
 
+func (x *VersionClock) GetSpan() *ClockSpan {
+	if x != nil {
+		return x.Span
+	}
+	return nil
+}
+
+// ClockSpan is a period in which one master's clock ran without a step: its first and last reading, as stamps.
+type ClockSpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClockSpan) Reset() {
+	*x = ClockSpan{}
+	mi := &file_messages_rows_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClockSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClockSpan) ProtoMessage() {}
+
+func (x *ClockSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
+func (*ClockSpan) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ClockSpan) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *ClockSpan) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 // versioning row: p/<tenant>\0<prefix>. The rule with the longest prefix applies to a path.
 // null row: n/<tenant>\0<path> -> id of the path's old version that is not `versioned`, 16 hex
 type VersioningRow struct {
@@ -1240,7 +1301,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1252,7 +1313,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1326,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -1299,14 +1360,15 @@ func (x *VersioningRow) GetCompleteStamp() uint64 {
 // expired row: h/<tenant>. Where the history of a tenant has gaps because versions have expired or were deleted.
 type ExpiredRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Gaps          []*ExpiredRow_Gap      `protobuf:"bytes,1,rep,name=gaps,proto3" json:"gaps,omitempty"` // by prefix; none begins with another
+	Gaps          []*ExpiredRow_Gap      `protobuf:"bytes,1,rep,name=gaps,proto3" json:"gaps,omitempty"`   // by prefix; none begins with another
+	Spans         []*ClockSpan           `protobuf:"bytes,2,rep,name=spans,proto3" json:"spans,omitempty"` // those before VersionClock.span, in the order of the log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1380,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,12 +1393,19 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
 	if x != nil {
 		return x.Gaps
+	}
+	return nil
+}
+
+func (x *ExpiredRow) GetSpans() []*ClockSpan {
+	if x != nil {
+		return x.Spans
 	}
 	return nil
 }
@@ -1363,7 +1432,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1444,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1457,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1481,7 +1550,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1562,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1575,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1547,7 +1616,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1628,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1641,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1603,7 +1672,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1684,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1697,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1681,7 +1750,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1762,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1775,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -1777,7 +1846,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1858,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1871,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -1932,7 +2001,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2013,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2026,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -2042,7 +2111,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2123,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2136,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2248,7 +2317,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2329,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2342,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2318,7 +2387,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2330,7 +2399,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2343,7 +2412,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2468,7 +2537,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2480,7 +2549,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2493,7 +2562,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2540,7 +2609,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2621,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2634,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -2729,7 +2798,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2741,7 +2810,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2754,7 +2823,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -2895,7 +2964,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2907,7 +2976,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2920,7 +2989,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -2957,7 +3026,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3038,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3051,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3028,7 +3097,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3040,7 +3109,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3053,7 +3122,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3127,7 +3196,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3139,7 +3208,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3152,7 +3221,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3256,7 +3325,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3268,7 +3337,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3309,7 +3378,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3321,7 +3390,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3334,7 +3403,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -3469,20 +3538,25 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"batch_keys\x18\a \x01(\x04R\tbatchKeys\x12=\n" +
 	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x125\n" +
-	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"m\n" +
+	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"\x98\x01\n" +
 	"\fVersionClock\x12!\n" +
 	"\fnewest_stamp\x18\x01 \x01(\x04R\vnewestStamp\x12\x1d\n" +
 	"\n" +
 	"era_starts\x18\x02 \x03(\x04R\teraStarts\x12\x1b\n" +
-	"\tedited_at\x18\x03 \x01(\x04R\beditedAt\"\xa4\x01\n" +
+	"\tedited_at\x18\x03 \x01(\x04R\beditedAt\x12)\n" +
+	"\x04span\x18\x04 \x01(\v2\x15.tiercel.v1.ClockSpanR\x04span\"5\n" +
+	"\tClockSpan\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"\xa4\x01\n" +
 	"\rVersioningRow\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
 	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
-	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"\x9d\x01\n" +
+	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"\xca\x01\n" +
 	"\n" +
 	"ExpiredRow\x12.\n" +
-	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x1a_\n" +
+	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x12+\n" +
+	"\x05spans\x18\x02 \x03(\v2\x15.tiercel.v1.ClockSpanR\x05spans\x1a_\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1d\n" +
 	"\n" +
@@ -3773,7 +3847,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -3789,70 +3863,73 @@ var file_messages_rows_proto_goTypes = []any{
 	(*VolumeRow)(nil),        // 11: tiercel.v1.VolumeRow
 	(*TenantRow)(nil),        // 12: tiercel.v1.TenantRow
 	(*VersionClock)(nil),     // 13: tiercel.v1.VersionClock
-	(*VersioningRow)(nil),    // 14: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),       // 15: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),        // 16: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 17: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 18: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 19: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 20: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 21: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 22: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 23: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 24: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 25: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 26: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 27: tiercel.v1.Settings
-	(*JobRow)(nil),           // 28: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 29: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 30: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 31: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 32: tiercel.v1.CommandResult
-	nil,                      // 33: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),   // 34: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),   // 35: tiercel.v1.ExpiredRow.Gap
-	nil,                      // 36: tiercel.v1.CommandResult.DetailsEntry
-	(*LifecycleTotals)(nil),  // 37: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),        // 38: tiercel.v1.BackupPin
+	(*ClockSpan)(nil),        // 14: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),    // 15: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),       // 16: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),        // 17: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 18: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 19: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 20: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 21: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 22: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 23: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 24: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 25: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 26: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 27: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 28: tiercel.v1.Settings
+	(*JobRow)(nil),           // 29: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 30: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 31: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 32: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 33: tiercel.v1.CommandResult
+	nil,                      // 34: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),   // 35: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),   // 36: tiercel.v1.ExpiredRow.Gap
+	nil,                      // 37: tiercel.v1.CommandResult.DetailsEntry
+	(*LifecycleTotals)(nil),  // 38: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),        // 39: tiercel.v1.BackupPin
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	33, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	34, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	7,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	34, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	35, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	5,  // 4: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 5: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	9,  // 6: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	10, // 7: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
 	13, // 8: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	1,  // 9: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	35, // 10: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	37, // 11: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	37, // 12: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	18, // 13: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	32, // 14: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	32, // 15: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 16: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	22, // 17: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 18: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 19: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	31, // 20: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	30, // 21: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	27, // 22: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	25, // 23: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	26, // 24: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	24, // 25: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	26, // 26: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	38, // 27: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 28: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 29: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	29, // 30: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	36, // 31: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	14, // 9: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 10: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	36, // 11: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	14, // 12: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	38, // 13: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	38, // 14: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	19, // 15: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	33, // 16: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	33, // 17: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 18: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	23, // 19: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 20: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 21: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	32, // 22: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	31, // 23: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	28, // 24: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	26, // 25: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	27, // 26: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	25, // 27: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	27, // 28: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	39, // 29: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 30: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 31: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	30, // 32: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	37, // 33: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -3869,7 +3946,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

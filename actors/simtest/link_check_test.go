@@ -115,10 +115,11 @@ func (s *site) contents(dir string) (edits []*edit, tiers []uint32) {
 			if err != nil {
 				return err
 			}
-			content, err := n.edge.Content(n.ctx, clientTenant, f.Path, found.Row, 0)
+			content, err := n.edge.Content(n.ctx, clientTenant, f.Path, found.Row, 0, found.Row.SizeBytes)
 			if err != nil {
 				return err
 			}
+			defer content.Close()
 			e := s.both.editOf(originalPath(f.Path), found.Row)
 			if body, err := io.ReadAll(content); err != nil || e != nil && !bytes.Equal(body, e.body) {
 				s.violate("%s in %s does not have the bytes of %v: %v", f.Path, s.name, e, err)

@@ -148,7 +148,7 @@ func TestLink_AWriteThatArrivesAfterItsDeletionStaysDeleted(t *testing.T) {
 
 func TestLink_AnEditThatKnewOfAnotherWinsAlthoughItsClockIsAYearBehind(t *testing.T) {
 	eachDirection(t, linkParams{seed: 7}, func(_ *testing.T, w *twoSites, from, to *site) {
-		w.setBack(to)
+		w.setBack(year, to)
 		from.change("deleted", writing(smallBytes))
 		from.change("replaced", writing(smallBytes))
 		w.inSync()
@@ -157,10 +157,32 @@ func TestLink_AnEditThatKnewOfAnotherWinsAlthoughItsClockIsAYearBehind(t *testin
 	})
 }
 
-// setBack sets the clocks of idle sites back by a year, and waits until the reports have the new times.
-func (w *twoSites) setBack(sites ...*site) {
+func TestLink_TheLaterEditWinsAfterAClockThatWasAYearAhead(t *testing.T) {
+	eachDirection(t, linkParams{seed: 7}, func(_ *testing.T, w *twoSites, from, to *site) {
+		from.setClocks(year)
+		from.change("same", writing(smallBytes))
+		w.until("the edit from the future arrives", func() bool {
+			return to.master().catalog.Version(clientTenant, linkedDir+"same", 0) != nil
+		})
+		w.world.Run(time.Second)
+		w.setBack(0, from)
+		w.wan.cuts++
+		var won, lost []*edit
+		for _, name := range []string{"other", "same"} {
+			from.change(name, writing(smallBytes))
+			from.change(name, writing(smallBytes)) // the number of edits must not count
+			lost = append(lost, from.change(name, writing(smallBytes)))
+			won = append(won, to.change(name, writing(smallBytes)))
+		}
+		w.wan.cuts--
+		w.endsWith(won, lost...)
+	})
+}
+
+// setBack sets the clocks of idle sites behind the true time, and waits until the reports have the new times.
+func (w *twoSites) setBack(by time.Duration, sites ...*site) {
 	for _, s := range sites {
-		s.setClocks(-year)
+		s.setClocks(-by)
 	}
 	w.world.Run(2 * link.ReportEvery)
 }
@@ -169,7 +191,7 @@ func TestLink_OfTwoEditsWithTheSameTimeOneWinsInBothSites(t *testing.T) {
 	w := newLinkedSites(t, linkParams{seed: 8, twoWay: true})
 	w.a.change("file", writing(smallBytes))
 	w.inSync()
-	w.setBack(w.a, w.b) // both count on from the stamp of that write
+	w.setBack(time.Minute, w.a, w.b) // both count on from the stamp of that write
 	w.wan.cuts++
 	one, other := w.a.change("file", writing(smallBytes)), w.b.change("file", writing(smallBytes))
 	w.until("both stamps are seen", func() bool { return one.stamp != nil && other.stamp != nil })

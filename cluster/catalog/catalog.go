@@ -179,6 +179,7 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 	if c.cluster == nil {
 		return refuse("not_bootstrapped")
 	}
+	c.noteClock(e)
 	switch k := kind.(type) {
 	case *messages.Command_OpenSession:
 		return c.openSession(e, k.OpenSession)

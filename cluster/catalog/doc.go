@@ -18,7 +18,7 @@
 // the changed ones back.
 //
 // Only one goroutine may use a catalog at a time. Read first: catalog.go (Apply), files.go, extents.go, sessions.go;
-// for old versions: versioning.go (the rules), versions.go, expiry.go. It
+// for old versions: versioning.go (the rules), versions.go, expiry.go, stamps.go and moments.go (time). It
 // imports cluster/link (for links.go and link_*.go),
 // cluster/compaction (which volumes are damaged), cluster/model, cluster/tier, cluster/license (what a licence allows;
 // it verifies no signature), cluster/quota (what a file counts), cluster/settings (which settings are shares),

@@ -97,7 +97,7 @@ func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResu
 	c.scanRows(expiryRowsPerEntry)
 	c.expireRows(e)
 	c.expirePins()
-	c.expireLinkRows()
+	c.expireLinkRows(e)
 	c.reportRemovals(e)
 	res := &messages.CommandResult{Version: e.index}
 	if c.expiryBusy() {
@@ -149,7 +149,7 @@ func (c *Catalog) deleteByRule(e entry, tenant, path string) {
 }
 
 // expireLinkRows continues the round over the tombstones of links and the rows of removed links.
-func (c *Catalog) expireLinkRows() {
+func (c *Catalog) expireLinkRows(e entry) {
 	x := c.expiry
 	if x.Cursor == "" {
 		x.Cursor, x.Unlinked = prefixLinked, false
@@ -160,7 +160,7 @@ func (c *Catalog) expireLinkRows() {
 			x.Cursor = ""
 			return
 		}
-		c.expireLinked(key)
+		c.expireLinked(e, key)
 	}
 }
 

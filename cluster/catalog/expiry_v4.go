@@ -56,7 +56,7 @@ func (c *Catalog) expireV4(e entry, expire *messages.Expire) *messages.CommandRe
 	for range expiryRowsPerEntry {
 		key, _ := c.seek(x.Cursor)
 		if strings.HasPrefix(key, prefixLinked) {
-			res.Id += c.expireLinked(key)
+			res.Id += c.expireLinked(e, key)
 			continue
 		}
 		if !strings.HasPrefix(key, prefixFile) {

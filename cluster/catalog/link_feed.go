@@ -95,6 +95,9 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
 	stamp := link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs)
+	if !c.since(5) { // all paths share one clock
+		stamp.TimeUs = max(link.Micros(e.cmd.ProposedUnixMs), l.row.ClockUs+1)
+	}
 	if old.Stamp != nil && (e.byRule || link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs())) {
 		// another tier, other tags or an expiry must not undo a write
 		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1
@@ -134,10 +137,12 @@ func (c *Catalog) stampPath(e entry, l *linkEnd, path string, row *messages.File
 	c.noteStamp(l, path, stamp, row == nil)
 }
 
-// noteStamp advances a link's clock to the newest stamp of a path, and sets or removes the path's tombstone.
+// noteStamp sets or removes the tombstone of a path that has a new stamp.
 func (c *Catalog) noteStamp(l *linkEnd, path string, stamp *messages.LinkStamp, deleted bool) {
-	l.row.ClockUs = max(l.row.ClockUs, stamp.TimeUs)
-	c.touch(l)
+	if !c.since(5) {
+		l.row.ClockUs = max(l.row.ClockUs, stamp.TimeUs)
+		c.touch(l)
+	}
 	if deleted {
 		c.setRow(l.tombstoneKey(path), &messages.FileRow{LinkStamp: stamp, AgesFromMs: c.agesFrom()})
 	} else {

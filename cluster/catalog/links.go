@@ -194,7 +194,7 @@ func (c *Catalog) scanLinked(l *linkEnd) {
 const tombstoneSweepMs = 24 * 3600 * 1000
 
 // expireLinked is one step of Expire among the rows of links. It returns how many rows it has removed.
-func (c *Catalog) expireLinked(key string) (removed uint64) {
+func (c *Catalog) expireLinked(e entry, key string) (removed uint64) {
 	x := c.expiry
 	x.Cursor = key + "\x00"
 	l := c.findLink(func(s *messages.LinkScope) bool { return strings.HasPrefix(key, idKey(prefixLinked, s.Id)) })
@@ -208,7 +208,9 @@ func (c *Catalog) expireLinked(key string) (removed uint64) {
 			l.row.SweptMs = x.RunningMs
 			c.touch(l)
 		}
-		if !c.older(c.fileAt(key), link.TombstoneSeconds) || c.pendingAt(l, path) != nil {
+		// Without a tombstone from the future, the next write would lose against the other cluster's copy of it.
+		if row := c.fileAt(key); !c.older(row, link.TombstoneSeconds) || c.pendingAt(l, path) != nil ||
+			c.since(5) && link.InFuture(row.LinkStamp, e.cmd.ProposedUnixMs) {
 			return 0
 		}
 	}

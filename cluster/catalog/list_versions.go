@@ -38,7 +38,9 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 		if h.stamp, err = c.moment(m); err != nil {
 			return &messages.ListReply{Error: messages.FromError(err)}
 		}
-		reply.AtUnixUs = messages.StampTime(h.stamp).UnixMicro()
+		if reply.AtUnixUs = messages.StampTime(h.stamp).UnixMicro(); c.since(5) {
+			reply.AtUnixUs = int64(h.stamp) | math.MinInt64
+		}
 		h.walk()
 	default:
 		h.walk()
@@ -58,8 +60,12 @@ func (c *Catalog) moment(m *messages.List) (uint64, error) {
 			"%s keeps no old versions, so it cannot be read as of one moment; switch them on with: "+
 				"tiercel versioning enable DIR", prefix)
 	}
-	stamp := stampAt(c.tenants[tenant].row.VersionClock, m.AtUnixUs)
-	complete := expiredBefore(c.expiredOf(tenant), paths, stamp)
+	expired := c.expiredOf(tenant)
+	stamp, err := stampAt(c.tenants[tenant].row.VersionClock, expired.Spans, m.AtUnixUs)
+	if err != nil {
+		return 0, err
+	}
+	complete := expiredBefore(expired, paths, stamp)
 	for _, rule := range c.Rules(tenant, paths) {
 		if complete = max(complete, rule.CompleteStamp); !enabled(rule) {
 			return 0, model.Errorf(model.CodeConflict, "list",

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
@@ -137,49 +136,4 @@ func (c *Catalog) cacheRule(tenant string, rule *messages.VersioningRow) {
 		c.rules[tenant] = map[string]*messages.VersioningRow{}
 	}
 	c.rules[tenant][rule.Prefix] = rule
-}
-
-const (
-	// maxClockSkew is how far the master's time may lie behind the newest stamp before a new era begins.
-	maxClockSkew = time.Minute
-	// maxEras keeps the era within the bits that a stamp has for it.
-	maxEras = 1_000
-	// maxStampMicros is a time in the year 2219. Stamps that count on from it stay in their era.
-	maxStampMicros = 7 << (messages.StampTimeBits - 3)
-)
-
-func stampOf(era int, unixMicros int64) uint64 {
-	return uint64(era)<<messages.StampTimeBits | uint64(min(max(unixMicros, 1), maxStampMicros))
-}
-
-// nextStamp returns the stamp of a log entry. It is higher than those of the tenant's earlier entries, so "all changes
-// up to a stamp" is always a state that the files really had.
-func (c *Catalog) nextStamp(e entry, tenant string) uint64 {
-	row := c.tenantOf(tenant).row
-	if row.VersionClock == nil {
-		row.VersionClock = &messages.VersionClock{}
-	}
-	clock := row.VersionClock
-	if c.stampedAt == e.index { // both paths of a move change at one moment
-		return clock.NewestStamp
-	}
-	c.stampedAt = e.index
-	era, now := len(clock.EraStarts), e.cmd.ProposedUnixMs*1000
-	stamp := stampOf(era, now)
-	if stamp+uint64(maxClockSkew.Microseconds()) < clock.NewestStamp && era < maxEras {
-		stamp = stampOf(era+1, now)
-		clock.EraStarts = append(clock.EraStarts, stamp)
-	}
-	clock.NewestStamp = max(stamp, clock.NewestStamp+1)
-	return clock.NewestStamp
-}
-
-// stampAt returns the stamp for a time, at most the newest one. A time that the clock has shown twice means the later
-// moment.
-func stampAt(clock *messages.VersionClock, unixMicros int64) uint64 {
-	era := len(clock.GetEraStarts())
-	for era > 0 && stampOf(era, unixMicros) < clock.EraStarts[era-1] {
-		era--
-	}
-	return min(stampOf(era, unixMicros), clock.GetNewestStamp())
 }

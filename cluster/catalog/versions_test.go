@@ -156,7 +156,8 @@ func TestMoment_SurvivesAClockThatWasAYearAhead(t *testing.T) {
 	r.mustDo(dated(year, r.put("/b", 2)))
 	r.mustDo(dated(4*hour, r.put("/a", 3)))
 	r.mustDo(dated(6*hour, r.put("/a", 4)))
-	assert.Equal(t, []string{"/a=1"}, r.at("/", 3*hour*1000))
+	assert.Equal(t, []string{"/a=1"}, r.at("/", 2*hour*1000))
+	assert.Contains(t, r.moment("/", 3*hour*1000).Error.GetMessage(), "clock jumped", "/b may be older or newer")
 	assert.Equal(t, []string{"/a=3", "/b=2"}, r.at("/", 5*hour*1000))
 	assert.Equal(t, []string{"/a=4", "/b=2"}, r.at("/", math.MaxInt64))
 }

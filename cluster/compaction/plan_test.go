@@ -169,23 +169,27 @@ func TestPlan_OnAFullDiskLittleThatIsDeadIsWorthIt(t *testing.T) {
 	assert.Empty(t, choices, "what an operator has switched off stays off")
 }
 
-func TestSealToReclaim_OnlyWhatIsEmptyAndInTheWay(t *testing.T) {
+func TestSealToReclaim_WhatIsWorthCompacting(t *testing.T) {
+	const mib, disk = 1 << 20, 1 << 40
+	usual, never := &messages.Settings{CompactDeadShare: 0.3}, &messages.Settings{}
 	for _, c := range []struct {
-		what                   string
-		state                  messages.VolumeState
-		committed, live, space int64
-		want                   bool
+		what        string
+		state       messages.VolumeState
+		end, live   int64
+		settings    *messages.Settings
+		short, want bool
 	}{
-		{"it is empty, and the disk is full", open, 1000, 0, 0, true},
-		{"there is room for another volume", open, 1000, 0, 100, false},
-		{"what is left would need a place", open, 1000, 1, 0, false},
-		{"the disk would be full all the same", open, 50, 0, 0, false},
-		{"it would just be enough", open, 50, 0, 50, true},
-		{"it is sealed already", sealed, 1000, 0, 0, false},
+		{"a third of it is dead", open, 30 * mib, 20 * mib, usual, false, true},
+		{"a tenth of it is dead", open, 100 * mib, 90 * mib, usual, false, false},
+		{"a tenth of it is dead, and its disk is short", open, 100 * mib, 90 * mib, usual, true, true},
+		{"it is too little for a disk of this size", open, 3 * mib, 0, usual, false, false},
+		{"it is little, but all dead, and its disk is short", open, 3 * mib, 0, usual, true, true},
+		{"it has only its header", open, 64, 0, usual, true, false},
+		{"compaction is off", open, 100 * mib, 1, never, true, false},
+		{"compaction is off, and nothing must be moved", open, 100 * mib, 0, never, true, true},
+		{"it is sealed already", sealed, 100 * mib, 0, usual, true, false},
 	} {
-		row := volume(1, c.state, 0, c.live)
-		row.CommittedEnd = uint64(c.committed)
-		assert.Equal(t, c.want,
-			compaction.SealToReclaim(row, func(string) (uint64, uint64) { return uint64(c.space), 100 }), c.what)
+		got := compaction.SealToReclaim(volume(1, c.state, 0, c.live), uint64(c.end), disk, c.settings, c.short)
+		assert.Equal(t, c.want, got, c.what)
 	}
 }

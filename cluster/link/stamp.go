@@ -15,6 +15,10 @@ const (
 	maxSeen = 8
 	// maxCount keeps the counters that a peer sends far from overflowing.
 	maxCount = 1 << 62
+	// maxSkewMs is how far the clocks of two clusters may differ before a stamp counts as lying in the future.
+	maxSkewMs = 60_000
+	// cycle bounds the step from a stamp in the future to the next one: 72 minutes of stamp time, for 50 real days.
+	cycle = 1 << 32
 )
 
 // Origin returns the origin of the changes that a cluster makes under its present master. A cluster that has forgotten
@@ -33,11 +37,12 @@ func Compare(a, b *messages.LinkStamp) int {
 }
 
 // Next returns the stamp of a local change that replaces another, which may be nil. It is greater than that one
-// whatever the clocks show (hybrid logical clock: Kulkarni et al., "Logical Physical Clocks", 2014).
+// whatever the clocks show. Each path has a separate hybrid logical clock (Kulkarni et al., "Logical Physical
+// Clocks", 2014), so a wrong time does not spread to other paths.
 func Next(row *messages.LinkRow, replaced *messages.LinkStamp, origin uint64, unixMs int64) *messages.LinkStamp {
 	stamp := &messages.LinkStamp{
 		Link: row.Scope.Id, Epoch: max(row.Terms.Role.Epoch, replaced.GetEpoch()), Origin: origin,
-		TimeUs: max(Micros(unixMs), row.ClockUs+1),
+		TimeUs: timeAfter(replaced, unixMs),
 	}
 	if replaced != nil {
 		seen := append([]*messages.LinkStamp_Seen{{Origin: replaced.Origin, TimeUs: replaced.TimeUs}}, replaced.Seen...)
@@ -45,6 +50,22 @@ func Next(row *messages.LinkRow, replaced *messages.LinkStamp, origin uint64, un
 		stamp.Seen = seen[:min(len(seen), maxSeen)]
 	}
 	return stamp
+}
+
+// timeAfter returns the time of a change that replaces another, which may be nil. After a stamp in the future, adding
+// 1 would order two concurrent changes by chance. So it returns the next time that equals the wall clock's
+// milliseconds modulo cycle: the later change gets the greater time, and every version of Compare agrees.
+func timeAfter(replaced *messages.LinkStamp, unixMs int64) uint64 {
+	now, last := Micros(unixMs), replaced.GetTimeUs()
+	if step := (now/1000 - last) % cycle; InFuture(replaced, unixMs) && step < cycle-maxSkewMs {
+		return last + max(step, 1)
+	}
+	return max(now, last+1)
+}
+
+// InFuture reports whether a stamp, which may be nil, is further ahead of a wall clock than clocks normally differ.
+func InFuture(s *messages.LinkStamp, unixMs int64) bool {
+	return s.GetTimeUs() > Micros(unixMs)+maxSkewMs*1000
 }
 
 // Micros returns the time of a stamp for a wall clock, which may show anything.

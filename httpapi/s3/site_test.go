@@ -61,8 +61,8 @@ func (s *rowStore) StatVersion(_ context.Context, tenant, path string, _ uint64,
 	return nil, model.Errorf(model.CodeNotFound, "stat", "no such file")
 }
 
-func (*rowStore) Content(context.Context, string, string, *messages.FileRow, uint64) (io.Reader, error) {
-	return strings.NewReader(""), nil
+func (*rowStore) Content(context.Context, string, string, *messages.FileRow, uint64, uint64) (io.ReadCloser, error) {
+	return io.NopCloser(strings.NewReader("")), nil
 }
 
 func (s *rowStore) Delete(

@@ -1,0 +1,86 @@
+package catalog_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/messages"
+)
+
+// linkedAtVersions returns two clusters with a two-way link, and the true time in unix milliseconds.
+func linkedAtVersions(t *testing.T, versionA, versionB uint32) (a, b *rig, now int64) {
+	a, b = rigOfVersion(t, versionA, "a"), rigOfVersion(t, versionB, "b")
+	for r, peer := range map[*rig]string{a: "b", b: "a"} {
+		r.mustDo(createLink(&messages.LinkScope{
+			Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, TwoWay: true, Founder: "a",
+		}, peer))
+	}
+	return a, b, (56 * year).Milliseconds()
+}
+
+func TestLink_TheLaterWriteWinsAfterAClockThatWasAhead(t *testing.T) {
+	for _, ahead := range []time.Duration{5 * time.Minute, time.Hour, 30 * day, 10 * year} {
+		for _, path := range []string{"/m/other", "/m/same"} {
+			a, b, now := linkedAtVersions(t, 4, 5)
+			a.mustDo(dated(now+ahead.Milliseconds(), a.put("/m/same", 10)))
+			a.mustDo(raiseVersion(5))
+			ship(a, b)
+			for _, sites := range [][2]*rig{{a, b}, {b, a}, {b, a}, {a, b}} {
+				early, late := sites[0], sites[1]
+				for range 3 { // the number of writes must not count
+					now += 100
+					early.mustDo(dated(now, early.put(path, 20)))
+				}
+				now += 100
+				late.mustDo(dated(now, late.put(path, 30)))
+				kept := early.fresh(0).Entries[0].Row.SizeBytes
+				conflicts := len(early.filesAndConflicts())
+				ship(early, late)
+				ship(late, early)
+				for _, r := range sites {
+					assert.Contains(t, r.filesAndConflicts(), path+"=30", "the later write has lost (%s)", ahead)
+				}
+				assert.Len(t, early.filesAndConflicts(), conflicts+1)
+				assert.Contains(t, early.filesAndConflicts(), fmt.Sprint("/lost+found/conflicts/dr", path, "=", kept))
+			}
+		}
+	}
+}
+
+func TestLink_AgreesWithAPeerOfVersionFourAfterAClockThatWasAhead(t *testing.T) {
+	for _, versions := range [][2]uint32{{4, 5}, {5, 4}} {
+		a, b, now := linkedAtVersions(t, versions[0], versions[1])
+		a.mustDo(dated(now+year.Milliseconds(), a.put("/m/f", 10)))
+		ship(a, b)
+		for i, r := range []*rig{b, a, a, b} { // each knows of the one before
+			r.mustDo(dated(now+int64(i), r.put("/m/f", bodies(2+i)...)))
+			ship(a, b)
+			ship(b, a)
+			assert.Equal(t, []string{fmt.Sprint("/m/f=", 20+10*i)}, a.filesAndConflicts())
+			assert.Equal(t, a.filesAndConflicts(), b.filesAndConflicts())
+		}
+		a.mustDo(dated(now+1000, a.put("/m/f", 10)))
+		b.mustDo(dated(now+2000, b.put("/m/f", 20)))
+		ship(a, b)
+		ship(b, a)
+		assert.Equal(t, a.c.Version("default", "/m/f", 0).SizeBytes, b.c.Version("default", "/m/f", 0).SizeBytes)
+		assert.Len(t, append(a.filesAndConflicts(), b.filesAndConflicts()...), 3, "one cluster keeps the loser")
+	}
+}
+
+func TestLink_KeepsATombstoneWhileItLiesInTheFuture(t *testing.T) {
+	a, b, now := linkedAtVersions(t, 5, 5)
+	a.mustDo(dated(now, a.put("/m/f", 10)))
+	a.mustDo(dated(now+year.Milliseconds(), deleteFile("/m/f", nil)))
+	ship(a, b)
+	for range 92 * 24 * 60 {
+		a.index, now = a.index+1, now+time.Minute.Milliseconds()
+		_, _ = a.c.Apply(a.index, dated(now, expire(time.Minute)))
+	}
+	a.mustDo(dated(now, a.put("/m/f", 20)))
+	ship(a, b)
+	assert.Equal(t, []string{"/m/f=20"}, b.filesAndConflicts())
+}
