@@ -19,7 +19,9 @@ func (c *Client) Content(
 
 // ReadAt fills buf with the content of one version of a file from byte `from` on. It pins nothing, and fails like a
 // read of Content.
-func (c *Client) ReadAt(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64, buf []byte) error {
+func (c *Client) ReadAt(
+	ctx context.Context, tenant, path string, row *messages.FileRow, from uint64, buf []byte,
+) error {
 	r, err := c.reader(ctx, tenant, path, row, from, uint64(len(buf)))
 	if err != nil {
 		return err

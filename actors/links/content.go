@@ -107,7 +107,8 @@ func (r *reading) open(ctx context.Context, p *messages.LinkPiece, now *messages
 		}
 		f = &openFile{row: proto.CloneOf(now)}
 		f.row.Extents, f.row.Manifest = extents, 0
-		if f.pin, err = r.cfg.Cluster.Pin(ctx, messages.PinKind_PIN_LINK, r.ref.Tenant, p.Entry.Path, extents); err != nil {
+		f.pin, err = r.cfg.Cluster.Pin(ctx, messages.PinKind_PIN_LINK, r.ref.Tenant, p.Entry.Path, extents)
+		if err != nil {
 			return nil, err
 		}
 		r.opened.replace(ctx, f.row, f)

@@ -239,6 +239,15 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 		return c.setTier(e, k.SetTier)
 	case *messages.Command_MasterStarted:
 		return c.masterStarted(e, k.MasterStarted)
+	case *messages.Command_CheckStateHash:
+		return c.checkStateHash(e, k.CheckStateHash)
+	}
+	return c.dispatchSpace(e)
+}
+
+// dispatchSpace is dispatch for the commands that free or keep space.
+func (c *Catalog) dispatchSpace(e entry) *messages.CommandResult {
+	switch k := e.cmd.Kind.(type) {
 	case *messages.Command_RetireVolume:
 		return c.retireVolume(e, k.RetireVolume)
 	case *messages.Command_MoveExtents:
@@ -247,8 +256,10 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 		return c.moveRecord(k.MoveRecord)
 	case *messages.Command_DropVolume:
 		return c.dropVolume(k.DropVolume)
-	case *messages.Command_CheckStateHash:
-		return c.checkStateHash(e, k.CheckStateHash)
+	case *messages.Command_Evict:
+		return c.evict(e, k.Evict)
+	case *messages.Command_SetPin:
+		return c.setPin(e, k.SetPin)
 	}
 	return c.dispatchOperator(e)
 }
@@ -265,10 +276,6 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 		return c.setVersioning(e, k.SetVersioning)
 	case *messages.Command_SetLifecycle:
 		return c.setLifecycle(e, k.SetLifecycle)
-	case *messages.Command_Evict:
-		return c.evict(e, k.Evict)
-	case *messages.Command_SetPin:
-		return c.setPin(e, k.SetPin)
 	case *messages.Command_ChangeLink:
 		return c.changeLink(e, k.ChangeLink)
 	case *messages.Command_SetQuota:

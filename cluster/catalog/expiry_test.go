@@ -86,7 +86,7 @@ func TestExpire_AbortsIdleUploadsAndFreesPartsWithoutAnUpload(t *testing.T) {
 	eachExpiry(t, func(t *testing.T, r *rig, steps bool) {
 		s := settings.Defaults()
 		s.UploadExpirySeconds = 3600
-		r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}})
+		r.mustDo(withSettings(s))
 		for _, path := range []string{
 			"buckets/b", "uploads/busy", "parts/busy/1", "uploads/idle", "parts/idle/1", "parts/ended/1",
 		} {
@@ -113,7 +113,7 @@ func TestExpire_WithoutALimitKeepsUploadsButFreesPartsWithoutAnUpload(t *testing
 		r.mustDo(versioning("/", enabled)) // its rule does not apply to uploads
 		s := settings.Defaults()
 		s.UploadExpirySeconds = 0
-		r.mustDo(&messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}})
+		r.mustDo(withSettings(s))
 		for _, path := range []string{"uploads/u", "parts/u/1", "parts/u/1", "parts/ended/1"} {
 			r.mustDo(r.put(model.RecordsDir+path, 1))
 		}
@@ -153,4 +153,8 @@ func TestExpire_KeepsADeleteMarkerWhileItHidesAVersion(t *testing.T) {
 	assert.Equal(t, []string{"/a=deleted", "/a=2", "/a=1"}, r.versions(), "no version expires before an older one")
 	r.pass(time.Minute)
 	assert.Empty(t, r.versions())
+}
+
+func withSettings(s *messages.Settings) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}}
 }

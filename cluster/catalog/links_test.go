@@ -200,7 +200,7 @@ func TestLink_LeavesOnlyItsFilesWhenItIsRemoved(t *testing.T) {
 	a.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Remove{Remove: true}}))
 	a.pass(time.Minute)
 	assert.Zero(t, a.ix.count("e/"))
-	assert.Zero(t, a.c.ExpireAfter())
+	assert.Equal(t, 10*time.Minute, a.c.ExpireAfter(), "the cluster is idle")
 	assert.Equal(t, []string{"/m/g=10"}, a.filesAndConflicts())
 }
 
@@ -214,7 +214,7 @@ func TestLink_ForgetsADeletionAfter90DaysIfItWasSent(t *testing.T) {
 	for _, c := range []struct{ days, tombstones int }{{89, 2}, {3, 1}} {
 		for range c.days * 24 * 60 {
 			a.index++
-			_, _ = a.c.Apply(a.index, expire(time.Minute))
+			_, _ = a.c.Apply(a.index, a.expire(time.Minute))
 		}
 		assert.Equal(t, c.tombstones, a.ix.count("e/0000000000000007d"))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -26,6 +27,7 @@ type story struct {
 	next map[uint64]uint64 // sequence by session
 	// versioned adds the commands of versioning and expiry, and the paths that they treat differently.
 	versioned bool
+	upgradeAt int // step at which the cluster version is raised; 0: it begins with the newest
 }
 
 func (s *story) path() string {
@@ -130,12 +132,14 @@ func (s *story) kind() *messages.Command {
 
 // versionKind returns a SetVersioning, an Expire or a ChangeVersion.
 func (s *story) versionKind() *messages.Command {
-	switch s.some(4) {
+	switch s.some(6) {
+	case 4, 5:
+		return s.spaceKind()
 	case 0:
 		state := []messages.VersioningState{off, enabled, enabled, suspended}[s.some(4)]
 		return versioning([]string{"/", "/", "/d/", "/d/e/", "/d"}[s.some(5)], state, s.some(6))
 	case 1:
-		return expire(time.Duration(s.some(60)) * time.Second)
+		return s.r.expire(time.Duration(s.some(60)) * time.Second)
 	}
 	path, id := s.path(), []uint64{0, model.NullVersion, s.some(100)}[s.some(3)]
 	all := s.r.c.Page(&messages.List{Tenant: "default", Of: messages.List_VERSIONS}).Files
@@ -314,7 +318,7 @@ func (s *story) inSession(cmd *messages.Command) *messages.Command {
 // catalogs: one entry at a time with every check, and in batches of any size.
 func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 	codes := map[string]int{}
-	for seed := range uint64(20) {
+	for seed := range uint64(24) {
 		r := emptyRig(t)
 		s := &story{rng: rand.New(rand.NewPCG(seed, 7)), r: r, next: map[uint64]uint64{}, versioned: seed >= 12}
 		const limit = 2000
@@ -327,6 +331,10 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 		r.c = catalog.New(r.ix)
 		batched := catalog.New(follower)
 		log := []*messages.Command{bootstrap(), createVolume(1, "n-1"), openSession("n-1", 1)}
+		if seed%4 == 3 { // it is upgraded on the way
+			log[0].GetBootstrap().ClusterVersion = upgrade.Pins - 1
+			log, s.upgradeAt = append(log, register("n-1", nil)), 150
+		}
 		batch := 0
 		for step := range 320 {
 			cmd := s.at(log, step)
@@ -334,7 +342,9 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 			res := r.do(cmd)
 			codes[res.Code+" "+fmt.Sprintf("%T", cmd.Kind)]++
 			if cmd.GetExpire() != nil {
-				codes["a row expired"] += int(res.Id)
+				totals := r.c.Expiry().Totals
+				codes["a version expired"] += int(totals.GetVersions().GetFiles())
+				codes["a file expired"] += int(totals.GetExpired().GetFiles())
 			}
 			require.Equal(t, wire, encode(t, cmd), "apply does not change its command")
 			for _, name := range r.c.Limited() {
@@ -374,7 +384,9 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 		"volume_sealed *messages.Command_PutFile",
 		"precondition_failed *messages.Command_PutFile", "conflict *messages.Command_PutFile",
 		"outcome_unknown *messages.Command_PutFile", "conflict *messages.Command_MoveFile",
-		" *messages.Command_SetVersioning", "conflict *messages.Command_SetVersioning", "a row expired",
+		" *messages.Command_SetVersioning", "conflict *messages.Command_SetVersioning",
+		"a version expired", "a file expired", " *messages.Command_SetLifecycle", " *messages.Command_MoveRecord",
+		" *messages.Command_RaiseVersion",
 		" *messages.Command_ChangeVersion", "not_found *messages.Command_ChangeVersion",
 	} {
 		assert.NotZero(t, codes[want], "%q never happened", want)
@@ -386,5 +398,12 @@ func (s *story) at(begin []*messages.Command, step int) *messages.Command {
 	if step < len(begin) {
 		return begin[step]
 	}
-	return s.command()
+	if step == s.upgradeAt {
+		return raiseVersion(upgrade.Newest)
+	}
+	for {
+		if cmd, err := upgrade.Fit(s.command(), s.r.c.Cluster().ClusterVersion); err == nil {
+			return cmd
+		}
+	}
 }

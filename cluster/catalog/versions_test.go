@@ -131,7 +131,7 @@ func TestVersioning_RulesAreForDirectoriesAndStayWhileTheyHaveVersions(t *testin
 	}
 	r.mustDo(versioning("/m/", enabled, 60))
 	r.mustDo(versioning("/m/tmp/", suspended))
-	assert.EqualValues(t, 60, r.c.Rules("default", "/m/tmp/x")[0].KeepSeconds, "inherited")
+	assert.EqualValues(t, 60, r.keepOf("/m/tmp/x"), "inherited")
 	id := r.mustDo(r.put("/m/a", 1)).Version
 	for _, path := range []string{"/m/a", "/m/tmp/a", "/m/tmp/a", "/mx", "/mx"} {
 		r.mustDo(r.put(path, 2))

@@ -3,7 +3,9 @@
 // master's compactor moves their readable content and drops them.
 //
 // It has no state: the same rows and settings give the same choice. It refuses volumes that could not be emptied, each
-// with its reason. Imports messages only.
+// with its reason. Imports cluster/placement (which disks are short of space) and messages.
+//
+// space.go has the account of dead and pinned space, and says how much to evict. pins.go says what a backup holds.
 //
 // Invariants: at most MaxRetiring volumes with MaxRetiringBytes of content retire at once, plus MaxSalvage damaged
 // ones. A volume that is not verified yet, or has a lost range, is chosen only if it has no live content.

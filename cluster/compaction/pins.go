@@ -36,7 +36,7 @@ func Advice(r *messages.SpaceReport) string {
 
 var pinAdvice = map[messages.PinKind]string{
 	messages.PinKind_PIN_DOWNLOAD: "downloads pin %d bytes of deleted content until they end, or stall for a minute",
-	messages.PinKind_PIN_LINK:     "link transfers pin %d bytes of deleted content until they end, or stall for a minute",
+	messages.PinKind_PIN_LINK:     "links pin %d bytes of deleted content until they have sent it, or stall",
 	messages.PinKind_PIN_BACKUP: "backups pin %d bytes of deleted content " +
 		"(see 'tiercel backup ls', and free them with 'tiercel backup release ID')",
 }

@@ -12,6 +12,6 @@
 // degraded. Mass repair waits for the storm brake.
 //
 // Open volumes belong to cluster/volumes and count here only as debt. Scrubs and compactions are planned elsewhere. It
-// imports cluster/model, cluster/placement, cluster/tier and messages. Read types.go, then plan.go, add.go and
-// remove.go.
+// imports cluster/compaction (which volumes are emptied or pinned), cluster/model, cluster/placement, cluster/tier and
+// messages. Read types.go, then plan.go, add.go and remove.go.
 package replication

@@ -35,14 +35,33 @@ func TestPlan_NearlyFullDisksTakeOverFromAWorkerThatFails(t *testing.T) {
 }
 
 func TestPlan_NearlyFullDisksGetNoVolumeWithoutNeed(t *testing.T) {
-	c := newCluster("a ssd")
-	c.change("a", beyondWatermark)
-	c.converge(t)
-	assert.Empty(t, c.rows, "no worker has failed")
-
-	c = newCluster("a ssd", "b ssd", "c ssd", "d ssd")
+	c := newCluster("a ssd", "b ssd", "c ssd", "d ssd")
 	c.change("a", hangs)
 	c.change("b", beyondWatermark)
 	c.converge(t)
 	assert.Equal(t, []string{"c d", "c d"}, c.on(model.TierCritical), "there is another place")
+}
+
+func TestPlan_AFullDiskKeepsVolumesForCompaction(t *testing.T) {
+	for name, fill := range map[string]func(*volumes.Worker){
+		"beyond the watermark": beyondWatermark,
+		"in its reserve":       func(w *volumes.Worker) { w.Writable, w.Low, w.CompactionRoom = 0, true, 5 },
+	} {
+		c := newCluster("a ssd")
+		c.change("a", fill)
+		c.converge(t)
+		for _, tier := range model.Tiers {
+			assert.NotEmpty(t, c.on(tier), "%s: tier %d has no volume", name, tier)
+		}
+	}
+}
+
+func TestPlan_ATierLeavesADiskThatIsTooFullForItsClass(t *testing.T) {
+	c := newCluster("a hdd", "b ssd", "c ssd")
+	c.converge(t)
+	assert.Contains(t, c.on(model.TierRebuildable), "a")
+	c.change("a", func(w *volumes.Worker) { w.Crowded[model.TierRebuildable] = true })
+	c.converge(t)
+	assert.NotContains(t, c.on(model.TierRebuildable), "a")
+	assert.Contains(t, c.on(model.TierCritical)[0], "a")
 }

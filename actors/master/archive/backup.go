@@ -17,7 +17,7 @@ type backupWait struct {
 	to          *actor.PID
 	header      *messages.Header
 	number      uint64
-	index       uint64                  // that the snapshot must include, which is the id of its pin if it has one; 0: not known yet
+	index       uint64                  // that the snapshot must include, and its pin's id; 0: not known yet
 	unpinned    bool                    // the cluster makes no pin for it
 	taken       *messages.SnapshotTaken // nil until its snapshot is complete
 	polls       bool                    // the sender asks again after a reply with Pending

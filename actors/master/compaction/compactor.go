@@ -193,7 +193,9 @@ func (c *Compactor) planVolumes(ctx *runtime.Context) {
 	// actors/master/repair creates a job for the retiring volumes. Moves count against its bandwidth.
 	if len(due) > 0 && c.pass == nil && c.job != nil && !ctx.Now().Before(c.rest) {
 		// The volume with the least to move frees its space first.
-		slices.SortStableFunc(due, func(a, b uint64) int { return cmp.Compare(c.rows[a].LiveBytes, c.rows[b].LiveBytes) })
+		slices.SortStableFunc(due, func(a, b uint64) int {
+			return cmp.Compare(c.rows[a].LiveBytes, c.rows[b].LiveBytes)
+		})
 		c.begin(ctx, due)
 	}
 }

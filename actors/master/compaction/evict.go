@@ -20,7 +20,8 @@ func (c *Compactor) evict(ctx *runtime.Context, needs []*messages.Evict_Need) bo
 		return !e.futile
 	}
 	e.rest = ctx.Now().Add(compactSteps)
-	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Evict{Evict: &messages.Evict{Needs: needs, After: e.after}}},
+	evict := &messages.Evict{Needs: needs, After: e.after}
+	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Evict{Evict: evict}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			e.index, e.after = o.Index, o.Result.GetDetails()["next"]
 			if e.futile = !o.Dropped && o.Result.GetId() == 0 && e.after == ""; !e.futile {

@@ -25,7 +25,7 @@ const (
 	// expiryPause lets other commands through between two Expire commands of a long run.
 	expiryPause = 10 * time.Millisecond
 	// expiryTimeout is how long an Expire may be without an outcome before the next one is proposed.
-	expiryTimeout = 5 * time.Second
+	expiryTimeout = time.Second
 )
 
 // runningMs returns the time of the expiry clock, or 0 if it is not known.

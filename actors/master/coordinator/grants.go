@@ -73,7 +73,8 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 			Volume: u.Volume, Outstanding: load[u.Volume], End: int64(u.End), Reserve: u.Reserve,
 		})
 		c.grants[u.Volume] = grant{
-			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending, headroom: u.Headroom,
+			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
+			headroom: u.Headroom,
 		}
 	}
 }

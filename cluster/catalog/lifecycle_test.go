@@ -1,0 +1,244 @@
+package catalog_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
+)
+
+// setRule sets the rule of a prefix, or removes it if the rule has no action.
+func setRule(rule *messages.LifecycleRule) *messages.Command {
+	set := &messages.SetLifecycle{Tenant: "default", Prefix: rule.Prefix}
+	if lifecycle.Acts(rule) {
+		set.Rules = append(set.Rules, rule)
+	}
+	return &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
+}
+
+func expireAfter(prefix string, seconds uint64) *messages.Command {
+	return setRule(&messages.LifecycleRule{Prefix: prefix, ExpireAfterSeconds: seconds})
+}
+
+func evict(bytes uint64) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_Evict{Evict: &messages.Evict{
+		Needs: []*messages.Evict_Need{{Node: "n-1", Bytes: bytes}},
+	}}}
+}
+
+// putInto returns a write to a volume, in its tier.
+func (r *rig) putInto(volume uint64, path string, size uint64) *messages.Command {
+	f := file(path, size)
+	f.Tier = r.volume(volume).Tier
+	return putFile(&messages.PutFile{File: f, Extents: r.extents(volume, size)})
+}
+
+func (r *rig) keepOf(prefix string) uint64 {
+	return r.c.Page(&messages.List{Tenant: "default", Prefix: prefix, Of: messages.List_RULES}).Rules[0].KeepSeconds
+}
+
+func TestLifecycle_ExpiresFilesByTheirAgeAndTheLongestPrefix(t *testing.T) {
+	r := newRig(t)
+	for _, path := range []string{"/c/old", "/c/keep/x", "/c/replaced", "/other", "/moved", "/.s3/buckets/c"} {
+		r.mustDo(r.put(path, 1))
+	}
+	r.pass(50 * time.Second)
+	r.mustDo(expireAfter("/c/", 100))
+	r.mustDo(expireAfter("/c/keep/", 1000))
+	r.mustDo(r.put("/c/replaced", 2))
+	r.mustDo(moveFile("/moved", "/c/moved", false))
+	r.mustDo(dated(1<<50, r.expire(49*time.Second)))
+	assert.Len(t, r.versions(), 6, "a wrong date expires nothing")
+	r.pass(2 * time.Second)
+	assert.Equal(t, []string{"/.s3/buckets/c=1", "/c/keep/x=1", "/c/moved=1", "/c/replaced=2", "/other=1"},
+		r.versions())
+	r.mustDo(expireAfter("/", 1))
+	r.pass(time.Hour)
+	assert.Equal(t, []string{"/.s3/buckets/c=1"}, r.versions())
+	assert.EqualValues(t, 5, r.c.Expiry().Totals.Expired.Files)
+	assert.Zero(t, r.ix.count("d/")+r.ix.count("k/")+r.ix.count("z/"))
+}
+
+func TestLifecycle_JudgesAFileByTheRuleOfTheMomentOfItsDeletion(t *testing.T) {
+	for _, seconds := range []uint64{0, 1000} {
+		r := newRig(t)
+		r.mustDo(expireAfter("/", 10))
+		r.load(2500, func(i int) *messages.Command { return r.put(fmt.Sprint("/", i), 1) })
+		r.mustDo(expireAfter("/", seconds))
+		r.mustDo(r.expire(time.Minute)) // the deadlines of most files are still the old ones
+		r.pass(time.Second)
+		_, files := r.used()
+		assert.EqualValues(t, 2500, files)
+	}
+}
+
+func TestLifecycle_CostsNothingForFilesThatAreNotDue(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(expireAfter("/", 1000))
+	r.load(1000, func(i int) *messages.Command { return r.put(fmt.Sprint("/", i), 1) })
+	r.mustDo(expireAfter("/short/", 1))
+	r.mustDo(r.put("/short/x", 1))
+	r.ix.visited = 0
+	r.index++
+	_, err := r.c.Apply(r.index, r.expire(2*time.Second))
+	require.NoError(t, err)
+	assert.Less(t, r.ix.visited, 20)
+	assert.Nil(t, r.c.Version("default", "/short/x", 0))
+}
+
+func TestLifecycle_LeavesADeleteMarkerAndRemovesItWhenItHidesNothing(t *testing.T) {
+	r := versionedRig(t)
+	r.mustDo(setRule(&messages.LifecycleRule{
+		Prefix: "/", ExpireAfterSeconds: 10, KeepVersionsSeconds: new(uint64(100)), RemoveDeleteMarkers: true,
+	}))
+	r.mustDo(r.put("/a", 1))
+	r.mustDo(r.put("/a", 2))
+	r.pass(105 * time.Second)
+	assert.Equal(t, []string{"/a=deleted", "/a=2"}, r.versions())
+	r.pass(10 * time.Second)
+	assert.Empty(t, r.versions())
+}
+
+func TestLifecycle_DoesNotOvertakeALink(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(expireAfter("/m/", 10))
+	b.mustDo(expireAfter("/m/", 1))
+	a.mustDo(a.put("/m/f", 10))
+	a.pass(time.Minute)
+	assert.Equal(t, []string{"/m/f"}, ship(a, b), "the file waits until it is sent")
+	b.pass(time.Minute)
+	assert.Len(t, b.versions(), 1, "a target follows its source")
+	a.pass(time.Second)
+	assert.Empty(t, a.versions())
+	ship(a, b)
+	assert.Empty(t, b.versions())
+}
+
+func TestLifecycle_ExpiresWhatWaitedForALinkThatIsRemoved(t *testing.T) {
+	a, _ := linkedRigs(t, false)
+	a.mustDo(expireAfter("/m/", 10))
+	a.mustDo(a.put("/m/f", 10))
+	a.pass(time.Minute)
+	a.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Remove{Remove: true}}))
+	a.pass(time.Second)
+	assert.Empty(t, a.versions())
+}
+
+func TestLifecycle_AnExpiryLosesAgainstAWriteOfTheOtherCluster(t *testing.T) {
+	a, b := linkedRigs(t, true)
+	a.mustDo(expireAfter("/m/", 10))
+	a.mustDo(a.put("/m/f", 10))
+	ship(a, b)
+	b.mustDo(dated(5000, b.put("/m/f", 10, 10)))
+	a.mustDo(dated(9000, a.expire(time.Minute)))
+	require.Empty(t, a.versions())
+	ship(a, b)
+	ship(b, a)
+	assert.Equal(t, []string{"/m/f=20"}, a.filesAndConflicts())
+	assert.Equal(t, []string{"/m/f=20"}, b.filesAndConflicts())
+}
+
+func TestLifecycle_AbortsUploadsByTheRuleOfTheirTarget(t *testing.T) {
+	r := newRig(t)
+	for name, meta := range map[string]map[string]string{
+		"rest": {model.MetaTarget: "/b/x"}, "s3": {model.MetaBucket: "b", model.MetaKey: "x"},
+		"other": {model.MetaTarget: "/c/x"},
+	} {
+		cmd := r.put(model.UploadsDir + name)
+		cmd.GetPutFile().File.Meta = meta
+		r.mustDo(cmd)
+	}
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/b/", AbortUploadsAfterSeconds: 10}))
+	r.pass(11 * time.Second)
+	assert.Equal(t, []string{"/.s3/uploads/other=0"}, r.versions())
+}
+
+func TestEvict_TakesTheOldestFilesOfTier3UnderARuleOnTheDiskInNeed(t *testing.T) {
+	r := newRig(t)
+	elsewhere := r.mustDo(createVolume(model.TierRebuildable, "n-2")).Id
+	r.mustDo(versioning("/c/versioned/", enabled))
+	r.mustDo(r.putInto(3, "/no-rule", 10))
+	r.mustDo(r.putInto(3, "/c/versioned/x", 10))
+	r.mustDo(r.putInto(1, "/c/critical", 10))
+	r.mustDo(r.putInto(elsewhere, "/c/elsewhere", 10))
+	assert.Zero(t, r.mustDo(evict(1000)).Id, "nothing is deleted without a rule")
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/c/", Evict: true}))
+	for _, path := range []string{"/c/z", "/c/y", "/c/x"} {
+		r.pass(time.Second)
+		r.mustDo(r.putInto(3, path, 10))
+	}
+	assert.EqualValues(t, 2, r.mustDo(evict(51)).Id)
+	assert.Contains(t, r.versions(), "/c/x=10")
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/c/"}))
+	assert.Zero(t, r.mustDo(evict(1000)).Id, "the rule is gone, though its deadlines are not")
+	assert.Len(t, r.versions(), 5)
+	events := r.c.Events(&messages.EventQuery{Limit: 2}).Events
+	assert.Equal(t, messages.EventRow_FILES_EVICTED, events[0].Kind)
+	assert.EqualValues(t, 20, events[0].Files.Bytes)
+}
+
+func TestLifecycle_MovesAFileOnlyWhileARuleAsksForItAndKeepsItsAge(t *testing.T) {
+	r := newRig(t)
+	rule := &messages.LifecycleRule{Prefix: "/", MoveToTier: 3, MoveAfterSeconds: 10, ExpireAfterSeconds: 20}
+	r.mustDo(setRule(rule))
+	r.mustDo(r.put("/a", 10))
+	move := func() *messages.Command {
+		cmd := r.putInto(3, "/a", 10)
+		cmd.GetPutFile().File.Conditions = &messages.Conditions{SameContent: true, ByRule: true}
+		return cmd
+	}
+	due := func() []*messages.DueMove { return r.c.Page(&messages.List{Of: messages.List_DUE_MOVES}).Moves }
+	r.pass(9 * time.Second)
+	assert.Empty(t, due())
+	r.refuses(model.CodeConflict, move())
+	r.pass(time.Second)
+	assert.Len(t, due(), 1)
+	r.mustDo(expireAfter("/", 20))
+	r.refuses(model.CodeConflict, move())
+	r.mustDo(setRule(rule))
+	r.mustDo(move())
+	assert.Empty(t, due())
+	r.pass(10 * time.Second)
+	assert.Empty(t, r.versions())
+}
+
+func TestLifecycle_ADryRunCountsAndChangesNothing(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.put("/c/old", 10))
+	r.mustDo(r.put("/other", 10))
+	r.pass(time.Minute)
+	r.mustDo(r.put("/c/new", 5))
+	before := r.rows()
+	effect := r.c.Page(&messages.List{
+		Tenant: "default", Prefix: "/c/", Of: messages.List_EFFECT, Lifecycle: expireAfter("/c/", 30).GetSetLifecycle(),
+	}).Effect
+	assert.Equal(t, []uint64{2, 15, 1, 10},
+		[]uint64{effect.Covered.Files, effect.Covered.Bytes, effect.Expired.Files, effect.Expired.Bytes})
+	assert.Equal(t, before, r.rows())
+}
+
+func TestUpgrade_KeepsTheLimitsOfVersionsAndTheAgeOfFiles(t *testing.T) {
+	r := rigOfVersion(t, upgrade.Pins-1, "c-1")
+	r.mustDo(versioning("/v/", enabled, 100))
+	r.mustDo(versioning("/v/always/", enabled, 0))
+	for _, path := range []string{"/v/a", "/v/a", "/v/always/a", "/v/always/a", "/c/old"} {
+		r.mustDo(r.put(path, 1))
+	}
+	young := r.put("/c/young", 1)
+	young.GetPutFile().File.ModifiedUnixMs = 3_000_000
+	r.mustDo(young)
+	r.mustDo(dated(3_600_000, raiseVersion(upgrade.Pins)))
+	assert.Equal(t, []uint64{100, 0}, []uint64{r.keepOf("/v/"), r.keepOf("/v/always/")})
+	r.mustDo(expireAfter("/c/", 1800))
+	r.pass(99 * time.Second)
+	assert.Equal(t, []string{"/c/young=1", "/v/a=1", "/v/a=1", "/v/always/a=1", "/v/always/a=1"}, r.versions())
+	r.pass(time.Hour)
+	assert.Equal(t, []string{"/v/a=1", "/v/always/a=1", "/v/always/a=1"}, r.versions())
+}
