@@ -29,6 +29,8 @@ SOME_PLANTED := $(shell expr $(FRESH_SEED) % 60 + 1)/60
 PLANTED      ?= $(shell expr $(FRESH_SEED) % 30 + 1)/30
 # Newest commit that users have. Its clusters are upgraded to the present one.
 RELEASED    ?= dd358bd9dcb93c55f08e33ec6199647fdb727373
+# Last commit of cluster version 4, which counts shared records once for each reference.
+VERSION_4   ?= d6e1d0b6eb164a2f4b1570e2d127e2c2f9a41a52
 # Packages that run on real threads, where the race detector pays.
 # actors/runtime/live is raced through actors/edge: its own tests start two networked
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a
@@ -170,7 +172,8 @@ manifests:
 # A cluster of the released program is upgraded node by node; its source is in the history.
 drill-upgrade:
 	@if git cat-file -e $(RELEASED)^{commit} 2>/dev/null; then \
-		DRILL_RELEASED_COMMIT=$(RELEASED) go test -count=1 -timeout 20m -tags upgrade -run TestUpgrade -v $(DRILLS); \
+		DRILL_RELEASED_COMMIT=$(RELEASED) DRILL_VERSION_4_COMMIT=$(VERSION_4) \
+			go test -count=1 -timeout 20m -tags upgrade -run TestUpgrade -v $(DRILLS); \
 	else \
 		echo "upgrade: NOT RUN, this clone has no history of $(RELEASED)"; \
 	fi

@@ -299,6 +299,7 @@ type SpaceReport struct {
 	Pins          []*SpaceReport_Pin     `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`                                   // the 16 largest
 	Reclaiming    bool                   `protobuf:"varint,5,opt,name=reclaiming,proto3" json:"reclaiming,omitempty"`                      // compaction or eviction is about to free space on a disk that is short of it
 	Applied       uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`                            // log index of the rows that it was made from
+	Unpinning     bool                   `protobuf:"varint,7,opt,name=unpinning,proto3" json:"unpinning,omitempty"`                        // it would free space there if not for pins that may end within seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -373,6 +374,13 @@ func (x *SpaceReport) GetApplied() uint64 {
 		return x.Applied
 	}
 	return 0
+}
+
+func (x *SpaceReport) GetUnpinning() bool {
+	if x != nil {
+		return x.Unpinning
+	}
+	return false
 }
 
 type SpaceReport_Pin struct {
@@ -488,7 +496,7 @@ const file_messages_space_proto_rawDesc = "" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x18\n" +
 	"\avolumes\x18\x05 \x03(\x04R\avolumes\x12\x19\n" +
-	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\xab\x03\n" +
+	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\xc9\x03\n" +
 	"\vSpaceReport\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\x01 \x01(\x04R\tdeadBytes\x12!\n" +
@@ -498,7 +506,8 @@ const file_messages_space_proto_rawDesc = "" +
 	"\n" +
 	"reclaiming\x18\x05 \x01(\bR\n" +
 	"reclaiming\x12\x18\n" +
-	"\aapplied\x18\x06 \x01(\x04R\aapplied\x1a\xb8\x01\n" +
+	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x1c\n" +
+	"\tunpinning\x18\a \x01(\bR\tunpinning\x1a\xb8\x01\n" +
 	"\x03Pin\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.tiercel.v1.PinKindR\x04kind\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x0e\n" +

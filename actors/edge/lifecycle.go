@@ -17,12 +17,8 @@ func (c *Client) Lifecycle(ctx context.Context, tenant, prefix string) (rules []
 // SetLifecycle replaces lifecycle rules, and returns how many it has removed. It returns invalid_argument for a bad
 // rule, license_denied for a move to a tier that is not licensed, and conflict before cluster version 5.
 func (c *Client) SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error) {
-	for _, rule := range set.Rules {
-		if tier := model.Tier(rule.MoveToTier); tier.Valid() {
-			if err := c.checkTier(ctx, tier); err != nil {
-				return 0, err
-			}
-		}
+	if err := c.checkMoves(ctx, set); err != nil {
+		return 0, err
 	}
 	res, err := c.mutate(ctx, "set lifecycle rules", &messages.EditVersions{
 		Header: &messages.Header{}, Kind: &messages.EditVersions_Lifecycle{Lifecycle: set},
@@ -33,11 +29,26 @@ func (c *Client) SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (
 // LifecycleEffect returns what the rules would do to the files with the prefix of set, if set were applied. It changes
 // nothing, and reads all those files.
 func (c *Client) LifecycleEffect(ctx context.Context, set *messages.SetLifecycle) (*messages.LifecycleEffect, error) {
+	if err := c.checkMoves(ctx, set); err != nil {
+		return nil, err
+	}
 	sum := &messages.LifecycleEffect{}
 	err := c.lifecyclePages(ctx,
 		&messages.List{Of: messages.List_EFFECT, Tenant: set.Tenant, Prefix: set.Prefix, Lifecycle: set},
 		func(page *messages.ListReply) { sum.Add(page.Effect) })
 	return sum, err
+}
+
+// checkMoves refuses rules that move files to a tier that is not licensed.
+func (c *Client) checkMoves(ctx context.Context, set *messages.SetLifecycle) error {
+	for _, rule := range set.Rules {
+		if tier := model.Tier(rule.MoveToTier); tier.Valid() {
+			if err := c.checkTier(ctx, tier); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // lifecyclePages calls each for every page of a listing.

@@ -66,7 +66,7 @@ func (c *Catalog) setKeep(tenant, prefix string, seconds *uint64) {
 	if seconds == nil && len(rule.Source) > 0 {
 		return // the rule was not made by a change of versioning
 	}
-	if rule.KeepVersionsSeconds, rule.Source = seconds, nil; lifecycle.Acts(rule) {
+	if rule.KeepVersionsSeconds = seconds; lifecycle.Acts(rule) {
 		set.Rules = append(set.Rules, rule)
 	}
 	rules, _ := c.lifecycle[tenant].After(set)

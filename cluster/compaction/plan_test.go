@@ -170,7 +170,7 @@ func TestPlan_OnAFullDiskLittleThatIsDeadIsWorthIt(t *testing.T) {
 }
 
 func TestSealToReclaim_WhatIsWorthCompacting(t *testing.T) {
-	const mib, disk = 1 << 20, 1 << 40
+	const disk = 1 << 40
 	usual, never := &messages.Settings{CompactDeadShare: 0.3}, &messages.Settings{}
 	for _, c := range []struct {
 		what        string

@@ -11,9 +11,10 @@ import (
 
 // Space is what decides which dead space can be freed, and which must be.
 type Space struct {
-	Rows     []*messages.VolumeRow
-	Settings *messages.Settings
-	Backups  []*messages.BackupPin
+	Rows      []*messages.VolumeRow
+	Settings  *messages.Settings
+	Backups   []*messages.BackupPin
+	RunningMs uint64 // the expiry clock
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Disks   map[string]*messages.CapacityReport // by worker
@@ -93,12 +94,18 @@ func (s *Space) Evictions(nodes []string) (needs []*messages.Evict_Need) {
 // maxReportedPins limits the pins of a report, which is a part of every announcement of the master.
 const maxReportedPins = 16
 
+// soonMs is how long a write may wait for the pin of a backup to expire.
+const soonMs = 20_000
+
 // Report sums up the dead space, and the pins that hold some of it.
 func (s *Space) Report() *messages.SpaceReport {
 	r, read := &messages.SpaceReport{}, s.read()
 	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_BACKUP; kind++ {
 		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
 	}
+	lasting := slices.DeleteFunc(slices.Clone(s.Backups), func(b *messages.BackupPin) bool {
+		return b.ExpiresAtMs <= s.RunningMs+soonMs
+	})
 	dead, counted := make(map[uint64]uint64), make(map[[2]uint64]bool)
 	hold := func(pin *messages.SpaceReport_Pin, volume uint64) {
 		pin.Bytes += dead[volume]
@@ -109,10 +116,12 @@ func (s *Space) Report() *messages.SpaceReport {
 	}
 	for _, row := range s.Rows {
 		dead[row.Id] = deadBytes(row) * uint64(len(row.Members))
+		wanted := s.freeable(row) && onShortDisk(row, s.Short)
 		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {
 			r.PinnedBytes += dead[row.Id]
-		} else if s.freeable(row) && onShortDisk(row, s.Short) {
-			r.Reclaiming = true
+			r.Unpinning = r.Unpinning || wanted && !Pinned(lasting, row)
+		} else {
+			r.Reclaiming = r.Reclaiming || wanted
 		}
 	}
 	for _, b := range s.Backups {

@@ -152,7 +152,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	c.askReaders(ctx, s.Volumes)
 	c.space.Rows, c.space.Settings, c.space.Backups = s.Volumes, c.cluster.GetSettings(), c.cluster.GetPins()
-	c.space.Readers = c.readerPins()
+	c.space.Readers, c.space.RunningMs = c.readerPins(), s.Expiry.GetRunningMs()
 	c.planVolumes(ctx)
 	c.dropUnpinned(ctx)
 	report := c.space.Report()

@@ -7,9 +7,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/master/mastertest"
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -38,7 +40,7 @@ func newDump(t *testing.T, extents int) *dump {
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
 	d.cfg = Config{
 		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "rows", CoordinatorPath: "coordinator",
-		WorkerPath: "worker", RepairPath: "repair",
+		WorkerPath: "worker", GatewayPath: "gateway", RepairPath: "repair",
 		VolumePath: func(v, g uint64) string { return fmt.Sprintf("volume-%d.%d", v, g) },
 	}
 	d.Status.Volumes = []*messages.VolumeRow{
@@ -174,10 +176,11 @@ func (d *dump) commits(ctx *runtime.Context, msg any) {
 			Item: m.Items[0].Item, Volume: 9, Generation: 4, Primary: "w-1", Members: []string{"w-1", "w-2"},
 		}}})
 	case *messages.Commit:
-		if move := m.Commands[0].GetMoveExtents(); move != nil {
+		if len(m.Commands[0].MovedTo()) > 0 {
 			d.under--
 			for i, n := range d.left {
-				if n.Path == move.Path && n.Version == move.Version {
+				if n.Path == m.Commands[0].GetMoveExtents().GetPath() ||
+					proto.Equal(n.Extent, m.Commands[0].GetMoveRecord().GetFrom()) {
 					d.left = append(d.left[:i:i], d.left[i+1:]...)
 					break
 				}
@@ -214,6 +217,17 @@ func TestCompactor_HasABoundedNumberUnderWay(t *testing.T) {
 	assert.True(t, d.dropped())
 	assert.LessOrEqual(t, d.most, passMoves)
 	assert.Greater(t, d.most, 1)
+}
+
+func TestCompactor_MovesMoreBytesInOnePassThanItsWindowHolds(t *testing.T) {
+	d := newDump(t, 3*passBytes/model.MaxExtentBytes)
+	for _, n := range d.left {
+		n.Extent.BodyBytes, n.Indexed = model.MaxExtentBytes, true
+	}
+	d.compact(30 * time.Second)
+	assert.True(t, d.dropped())
+	assert.Equal(t, passBytes/model.MaxExtentBytes, d.most)
+	assert.NotNil(t, d.Logged[0].GetMoveRecord())
 }
 
 func TestCompactor_WaitsForBandwidth(t *testing.T) {

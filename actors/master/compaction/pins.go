@@ -21,8 +21,8 @@ const (
 	pinsEvery = time.Second
 	// pinsTimeout is how long a node may be silent before volumes are dropped without its answer.
 	pinsTimeout = 15 * time.Second
-	// maxAsked limits the volumes of one request.
-	maxAsked = 1 << 15
+	// maxAsked limits the volumes of one request, which must fit into a message.
+	maxAsked = 1 << 16
 )
 
 // readers is what the compactor knows of the pins of readers.
@@ -46,15 +46,22 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 	req := &messages.ListPins{Header: &messages.Header{Request: c.next}}
 	first, news := make(map[uint64]uint64), false
 	for _, row := range rows {
-		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) && len(first) < maxAsked {
+		// The volumes that backups hold are named, too, so that the status shows all that holds them.
+		if row.State == messages.VolumeState_OPEN || row.LiveBytes > 0 || len(req.Volumes) == maxAsked {
+			continue
+		}
+		req.Volumes = append(req.Volumes, row.Id)
+		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) {
 			if first[row.Id] = r.first[row.Id]; first[row.Id] == 0 {
 				first[row.Id], news = c.next, true
 			}
-			req.Volumes = append(req.Volumes, row.Id)
-			if slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Node) }) {
-				req.Short = true
-			}
+			req.Short = req.Short ||
+				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Node) })
 		}
+	}
+	due := news || now.Sub(r.askedAt) >= pinsEvery
+	if due {
+		r.askedAt = now
 	}
 	r.first = first
 	for i, node := range c.nodes {
@@ -66,18 +73,15 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		case n == nil:
 			n = &pinsOf{}
 			r.nodes[node] = n
-		case len(first) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
+		case len(req.Volumes) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
 			n.pins = nil
 		}
-		if len(first) > 0 && (news || now.Sub(r.askedAt) >= pinsEvery) || !n.waiting.IsZero() && len(first) == 0 {
+		if due && (len(req.Volumes) > 0 || !n.waiting.IsZero()) { // a silent node is asked until it is back
 			if n.waiting.IsZero() {
 				n.waiting = now
 			}
 			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.GatewayPath), req)
 		}
-	}
-	if news || now.Sub(r.askedAt) >= pinsEvery {
-		r.askedAt = now
 	}
 }
 

@@ -54,7 +54,7 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 // error tells the gateway to try again until the write's deadline.
 func (c *Coordinator) noRoom(tier model.Tier) error {
 	err := model.Errorf(model.CodeClusterFull, "begin", "%s", c.whyFull(tier))
-	if c.space.GetReclaiming() || c.space != nil && c.space.Applied < c.freedAt {
+	if s := c.space; s == nil || s.Reclaiming || s.Unpinning || s.Applied < c.freedAt {
 		return err.With(model.DetailReason, model.ReasonReclaiming)
 	}
 	return err
