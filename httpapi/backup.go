@@ -60,6 +60,10 @@ func (c *call) backup() error {
 	h.Set("X-Backup-Index", strconv.FormatUint(made.Index, 10))
 	h.Set("X-Backup-Generation", strconv.FormatUint(made.Generation, 10))
 	h.Set("X-Cluster-ID", made.ClusterId)
+	if until := timeOf(made.Pin.GetUntilUnixMs()); until != nil {
+		h.Set("X-Backup-ID", strconv.FormatUint(made.Pin.Id, 10))
+		h.Set("X-Backup-Restorable-Until", string(*until))
+	}
 	h.Set("Cache-Control", "no-store")
 	c.ctx.Response.SetStatusCode(fasthttp.StatusOK)
 	st.action = c.action()

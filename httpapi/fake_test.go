@@ -27,6 +27,7 @@ type fakeGateway struct {
 	now          time.Time
 	backup       fakeBackup
 	pins, unpins atomic.Int64
+	lifecycle    []*messages.LifecycleRule // of all tenants
 
 	onStat   func(path string) error
 	onRead   func(e *messages.Extent, from, to uint64) error

@@ -48,6 +48,7 @@ type Gateway interface {
 	Ask(ctx context.Context, request messages.Headed) (messages.Answer, error)
 	losses
 	versioned
+	lifecycles
 	// Cluster returns the cluster row, the workers and what the licence allows; sealed
 	// volumes are left out.
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)

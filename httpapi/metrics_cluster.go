@@ -71,6 +71,26 @@ var clusterFamilies = []metrics.Family[*figures]{
 		func(f *figures) int64 { return f.files().Count }),
 	metrics.One("tiercel_cluster_logical_bytes", "Content of all files, counted once.",
 		func(f *figures) int64 { return f.files().LogicalBytes }),
+	metrics.Many("tiercel_cluster_dead_bytes", "", "Deleted content that is still on disk, all copies counted.",
+		func(f *figures, emit metrics.Emit) {
+			if space := f.reply.Space; space != nil {
+				emit(float64(space.DeadBytes))
+			}
+		}),
+	metrics.Many("tiercel_cluster_pinned_bytes", "kind", "Dead bytes that pins hold: download, link, backup.",
+		func(f *figures, emit metrics.Emit) {
+			if space := spaceOf(f.reply.Space, false); space != nil {
+				for kind, bytes := range space.PinnedBytesByKind {
+					emit(float64(bytes), kind)
+				}
+			}
+		}),
+	byRemoval("tiercel_cluster_lifecycle_files_total", "Files that rules have removed: expired, evicted, old_version.",
+		(*messages.FileCount).GetFiles),
+	byRemoval("tiercel_cluster_lifecycle_bytes_total", "Content that rules have removed, counted once.",
+		(*messages.FileCount).GetBytes),
+	metrics.One("tiercel_cluster_expired_uploads_total", "Idle uploads that were aborted.",
+		func(f *figures) uint64 { return f.reply.Expiry.GetTotals().GetUploads() }),
 
 	byTier("tiercel_cluster_debt_bytes", "", "Bytes in use times the copies that they lack.",
 		func(t *messages.TierReplication, emit metrics.Emit) { emit(float64(t.DebtBytes)) }),
@@ -146,6 +166,15 @@ func byDiskType(name, help string, read func(*api.DiskCapacity) int64) metrics.F
 		for diskType, d := range capacityOf(f.reply.Capacity).ByDiskType {
 			emit(float64(read(d)), diskType)
 		}
+	})
+}
+
+func byRemoval(name, help string, read func(*messages.FileCount) uint64) metrics.Family[*figures] {
+	return metrics.Many(name, "reason", help, func(f *figures, emit metrics.Emit) {
+		totals := f.reply.Expiry.GetTotals()
+		emit(float64(read(totals.GetExpired())), "expired")
+		emit(float64(read(totals.GetEvicted())), "evicted")
+		emit(float64(read(totals.GetVersions())), "old_version")
 	})
 }
 

@@ -33,6 +33,12 @@ func (m *troubledMaster) Status(context.Context) (*messages.ClusterStatusReply, 
 		Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true}},
 		Workers: []*messages.WorkerRow{{State: messages.WorkerState_UNREACHABLE}}, WorkerNodes: []string{"a"},
 		Totals: []*messages.TenantRow{{Files: 2, UsedBytes: 3}},
+		Space: &messages.SpaceReport{
+			DeadBytes: 16, ByKind: []*messages.SpaceReport_Pin{{Kind: messages.PinKind_PIN_BACKUP, Bytes: 17}},
+		},
+		Expiry: &messages.ExpiryRow{
+			Totals: &messages.LifecycleTotals{Evicted: &messages.FileCount{Files: 18, Bytes: 19}},
+		},
 		Capacity: []*messages.CapacityReport{
 			{DiskType: "ssd", TotalBytes: 10, UsedBytes: 4, FreeBytes: 5, FullDisks: []string{"a"}},
 		},
@@ -72,6 +78,8 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		`jobs{kind="drain",state="paused"} 1`, `brake_engaged 1`, `archive_lag_seconds 6.5`, `debt_bytes{tier="1"} 11`,
 		`debt_age_seconds{tier="1"} 12`, `volumes{state="sealed",tier="1"} 13`, `volumes{problem="lost",tier="1"} 14`,
 		`volumes{problem="stranded",tier="1"} 15`, `used_bytes{tenant="a"} 7`, `limit_bytes{tenant="b"} 8`,
+		`dead_bytes 16`, `pinned_bytes{kind="backup"} 17`, `lifecycle_files_total{reason="evicted"} 18`,
+		`lifecycle_bytes_total{reason="evicted"} 19`,
 	} {
 		assert.Contains(t, text, line+"\n")
 	}

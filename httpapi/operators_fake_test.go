@@ -57,6 +57,8 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 			return &messages.PrepareBackupReply{Pending: m.Pending + 1}, nil
 		}
 		return answered(g.PrepareBackup(ctx))
+	case *messages.ReleaseBackup:
+		return &messages.ReleaseBackupReply{}, nil
 	case *messages.FetchSnapshot:
 		return answered(g.ReadBackup(ctx, m.Index, m.Offset))
 	case *messages.DescribeArchive:

@@ -53,6 +53,9 @@ func storageRoutes() []declaration {
 		{"POST", "/rollback", needWrite, (*call).rollBack, json},
 		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
 		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
+		{"GET", "/lifecycle?prefix", needRead, (*call).listLifecycle, nil},
+		{"PUT", "/lifecycle?dry_run", needWrite, (*call).setLifecycle, json},
+		{"DELETE", "/lifecycle?prefix&dry_run", needWrite, (*call).removeLifecycle, json},
 		{"POST", "/uploads?path", needWrite, (*call).beginUpload, nil},
 		{"GET", "/uploads?cursor", needRead, (*call).listUploads, nil},
 		{"GET", "/uploads/{id}", needRead, (*call).showUpload, nil},
@@ -90,6 +93,8 @@ func storageRoutes() []declaration {
 		{"GET", "/cluster/config", needWatch, (*call).showConfig, nil},
 		{"PUT", "/cluster/config", needManage, (*call).changeConfig, json},
 		{"GET", "/cluster/backup", needManage, (*call).backup, nil}, // it holds everything
+		{"GET", "/cluster/backups", needWatch, (*call).listBackups, nil},
+		{"DELETE", "/cluster/backups/{id}", needManage, (*call).releaseBackup, nil},
 		{"GET", "/cluster/links", needWatch, onLinks(linkRequest.list), nil},
 		{"POST", "/cluster/links?dry_run", needManage, onLinks(linkRequest.add), json},
 		{"GET", "/cluster/links/{name}", needWatch, onLinks(linkRequest.show), nil},

@@ -30,6 +30,7 @@ func (c *call) clusterStatus() error {
 		}
 	} else {
 		a = newStatus(reply)
+		a.Space = spaceOf(reply.Space, needManage.check(c.who) == nil) // only an admin may read all tenants
 		c.learnDebt(a, reply)
 		c.learnArchive(a, reply)
 		c.learnForecast(a)

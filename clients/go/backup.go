@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 )
 
 // Backup describes a backup, from the response headers.
@@ -15,6 +16,22 @@ type Backup struct {
 	Index, Generation uint64
 	ClusterID         string
 	Bytes             int64
+	// ID names the pin that keeps the content of the backup until RestorableUntil. Both are empty without a pin.
+	ID              uint64
+	RestorableUntil api.Timestamp
+}
+
+// Backups returns the backups whose content the cluster still keeps.
+func (c *Client) Backups(ctx context.Context) (api.BackupList, error) {
+	return get[api.BackupList](ctx, c, "list backups", "/cluster/backups", nil)
+}
+
+// ReleaseBackup lets the cluster free the content that only this backup needs. It returns not_found for an unknown id.
+func (c *Client) ReleaseBackup(ctx context.Context, id uint64) error {
+	_, err := doJSON[struct{}](ctx, c, order{
+		op: "release backup", method: http.MethodDelete, path: "/cluster/backups/" + strconv.FormatUint(id, 10),
+	})
+	return err
 }
 
 // Backup writes the whole catalog at one log index to sink. After a broken connection
@@ -57,6 +74,8 @@ func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progre
 	made.Index, _ = strconv.ParseUint(resp.Header.Get("X-Backup-Index"), 10, 64)
 	made.Generation, _ = strconv.ParseUint(resp.Header.Get("X-Backup-Generation"), 10, 64)
 	made.ClusterID = resp.Header.Get("X-Cluster-ID")
+	made.ID, _ = strconv.ParseUint(resp.Header.Get("X-Backup-ID"), 10, 64)
+	made.RestorableUntil = api.Timestamp(resp.Header.Get("X-Backup-Restorable-Until"))
 	if made.Index == 0 || resp.ContentLength <= 0 {
 		return model.Errorf(model.CodeInternal, k.op, "the answer is not a backup; is this a Tiercel server?")
 	}

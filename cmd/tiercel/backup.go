@@ -1,7 +1,11 @@
 package main
 
 import (
+	"fmt"
 	"os"
+	"strconv"
+
+	"github.com/spf13/cobra"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -12,13 +16,16 @@ import (
 )
 
 func (a *app) backupCommand() *command {
-	return a.clientVerb(&command{
+	cmd := a.clientVerb(&command{
 		Use:   "backup FILE",
 		Short: "Write the catalog as it is now to a file",
 		Long: `Writes the whole catalog at one point in time to FILE, while writes go on: names, versions,
 settings, and where the content of each file is. The content itself is not included; it
 stays in the volumes of the workers. The file is verified before it gets its name, and FILE
 is replaced only then.
+
+The workers keep the content of the backup for the time in the setting backup.keep_seconds,
+even if its files are deleted. After that, a restore may find content missing.
 
 'tiercel restore' makes a new cluster from the backup, which the workers of the old one join
 with their volumes; 'tiercel recover --catalog FILE' does that in a node's own directory.
@@ -31,11 +38,71 @@ Only 'tiercel recover' also finds later changes, by reading the commit journal.`
 		if err != nil {
 			return err
 		}
-		return a.printResult(r.output, map[string]any{
+		result := map[string]any{
 			"file": args[0], "index": made.Index, "generation": made.Generation, "cluster_id": made.ClusterID,
-			"bytes": made.Bytes,
-		}, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n",
-			args[0], made.ClusterID, made.Index, made.Generation, config.FormatBytes(made.Bytes))
+			"bytes": made.Bytes, "id": nil, "restorable_until": nil,
+		}
+		pin := "Its content is not pinned, so compaction can make files in it unrestorable at any time.\n" +
+			"A pin needs cluster version 5, and backup.keep_seconds above 0."
+		if made.ID != 0 {
+			result["id"], result["restorable_until"] = made.ID, made.RestorableUntil
+			pin = fmt.Sprintf("It stays restorable until %s; 'tiercel backup release %d' frees its space earlier.",
+				made.RestorableUntil, made.ID)
+		}
+		return a.printResult(r.output, result, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n%s\n",
+			args[0], made.ClusterID, made.Index, made.Generation, config.FormatBytes(made.Bytes), pin)
+	})
+	cmd.AddCommand(a.listBackupsCommand(), a.releaseBackupCommand())
+	return cmd
+}
+
+func (a *app) listBackupsCommand() *command {
+	return a.clientVerb(&command{
+		Use:     "ls",
+		Aliases: []string{"list"}, // which would otherwise be taken for a FILE
+		Short:   "List the backups that are still restorable",
+		Long: `Lists the backups whose content the workers still keep. 'tiercel status' shows how much space
+they pin. To write a backup to a file named ls, give ./ls.`,
+		Example: "  tiercel backup ls",
+		Args:    wantArgs(0, 0, ""),
+	}, func(c *command, r *remote, _ []string) error {
+		list, err := r.conn.Backups(c.Context())
+		if err != nil {
+			return err
+		}
+		if len(list.Backups) == 0 || r.output == "json" {
+			return a.printResult(r.output, list, "No backup is pinned; 'tiercel backup FILE' makes one.\n")
+		}
+		t := newTable(a.stdout, "ID\tLOG INDEX\tRESTORABLE UNTIL")
+		for _, b := range list.Backups {
+			index := "in progress"
+			if b.Index != 0 {
+				index = strconv.FormatUint(b.Index, 10)
+			}
+			fmt.Fprintf(t, "%d\t%s\t%s\n", b.ID, index, orDash(text(b.RestorableUntil)))
+		}
+		return t.Flush()
+	})
+}
+
+func (a *app) releaseBackupCommand() *command {
+	return a.clientVerb(&command{
+		Use:   "release ID",
+		Short: "Free the space that a backup pins",
+		Long: `Lets compaction free the content that only this backup needs. A restore from it may then find
+files unreadable, even files that have not changed. 'tiercel backup ls' shows the ids.`,
+		Example:           "  tiercel backup release 4711",
+		Args:              wantArgs(1, 1, "one ID"),
+		ValidArgsFunction: cobra.NoFileCompletions, // not the ids of jobs
+	}, func(c *command, r *remote, args []string) error {
+		id, err := strconv.ParseUint(args[0], 10, 64)
+		if err != nil {
+			return usagef("%q is not the id of a backup; 'tiercel backup ls' shows them", args[0])
+		}
+		if err := r.conn.ReleaseBackup(c.Context(), id); err != nil {
+			return err
+		}
+		return a.printResult(r.output, map[string]uint64{"id": id}, "released backup %d\n", id)
 	})
 }
 

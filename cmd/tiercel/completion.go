@@ -89,7 +89,7 @@ func (a *app) completeArguments(c *command) cobra.CompletionFunc {
 			return firstThen(completeTiers, a.completer(remotePaths))
 		}
 		return completeTiers
-	case "PATH":
+	case "PATH", "PREFIX":
 		if strings.HasSuffix(names, "…") {
 			return a.completer(remotePaths)
 		}

@@ -21,7 +21,8 @@ func (a *app) statusCommand() *command {
 		Use:   "status",
 		Short: "Show the state of the cluster",
 		Long: `Shows problems first, each with what to do about it. Then it shows the state (healthy,
-degraded, read_only or no_master), the master, workers, capacity, files and missing copies.
+degraded, read_only or no_master), the master, workers, capacity, files, missing copies,
+and dead space: deleted content that is still on disk, with the pins that hold it.
 It also works while parts of the cluster are down, and marks unknown values.
 
 Exit status: 0 if the cluster has a master, even if it is degraded or read-only; 1 if it has
@@ -75,6 +76,13 @@ func (s clusterStatus) table() string {
 			config.FormatBytes(f.RawBytes))
 	} else {
 		row("files", "unknown")
+	}
+	if space := s.Space; space != nil {
+		row("space", "%s dead, %s of it pinned", config.FormatBytes(space.DeadBytes),
+			config.FormatBytes(space.PinnedBytes))
+		for _, pin := range space.Pins {
+			row("pinned", "%s by %s", config.FormatBytes(pin.Bytes), pinHolder(pin))
+		}
 	}
 	row("debt", "%s", s.debt())
 	if r := s.Archive; r != nil {
@@ -137,6 +145,19 @@ func (s clusterStatus) debt() string {
 		out += ", for " + seconds(*d.OldestDebtSeconds) + " at most"
 	}
 	return out
+}
+
+// pinHolder says what holds a pin, and how to release that of a backup.
+func pinHolder(pin api.Pin) string {
+	if pin.Kind == api.PinBackup {
+		return fmt.Sprintf("backup %d until %s; to free it: tiercel backup release %[1]d", pin.BackupID,
+			orUnknown(text(pin.Until)))
+	}
+	holder := fmt.Sprintf("a %s on %s", pin.Kind, pin.WorkerID)
+	if pin.Path != "" {
+		holder += fmt.Sprintf(": %s of the tenant %s", pin.Path, pin.Tenant)
+	}
+	return holder
 }
 
 func orUnknown(text string) string { return cmp.Or(text, "unknown") }

@@ -94,14 +94,7 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 	}
 	t := newTable(a.stdout, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE")
 	for _, rule := range list.Rules {
-		span := time.Duration(rule.KeepSeconds) * time.Second
-		keep := span.String()
-		if span == 0 {
-			keep = "forever"
-		} else if span%day == 0 {
-			keep = fmt.Sprintf("%dd", span/day)
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, keep,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, spanText(rule.KeepSeconds),
 			orDash(text(rule.CompleteSince)))
 	}
 	return t.Flush()

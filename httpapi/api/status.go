@@ -15,7 +15,8 @@ type ClusterStatus struct {
 	StormBrake     *StormBrake        `json:"storm_brake"` // null: not known
 	// absent: there is none, or the master did not answer soon
 	Archive *StatusArchive `json:"archive,omitempty"`
-	License *License       `json:"license"` // null: not known; without its features
+	Space   *StatusSpace   `json:"space,omitempty"` // absent: the master has not reported it
+	License *License       `json:"license"`         // null: not known; without its features
 	// Unchecked is true if no quorum confirmed the answer, so it may be stale.
 	Unchecked bool      `json:"unchecked,omitempty"`
 	Warnings  []Warning `json:"warnings"` // the most severe first

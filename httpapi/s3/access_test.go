@@ -58,7 +58,7 @@ func TestPolicy_ADenyOfEverythingLeavesAnAdminThePolicy(t *testing.T) {
 	s := newSite(t)
 	s.setPolicy(says(deny, "*", "*", ""))
 	for r := range bucketActions {
-		if r.method != "POST" && r.subresource != "lifecycle" {
+		if r.method != "POST" {
 			s.want(forbidden, "writer", r.method+" /pail?"+r.subresource, "<CreateBucketConfiguration/>")
 		}
 	}

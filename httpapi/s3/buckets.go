@@ -142,6 +142,9 @@ func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
 	if err := c.endVersioning(ctx, bucket); err != nil {
 		return f.failure(err)
 	}
+	if err := c.replaceLifecycle(ctx, bucket, nil); err != nil {
+		return f.failure(err)
+	}
 	defer f.records.drop(bucketID{c.tenant, bucket})
 	if _, err = f.Store.Delete(ctx, c.tenant, bucketsDir+bucket, nil); isNotFound(err) {
 		return s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)

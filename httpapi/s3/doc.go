@@ -8,6 +8,9 @@
 // Before the library sees a request, request.go finds its operation. Once the signature is checked, access.go decides
 // on it by the role of the key and the policy of the bucket (policy.go, record.go).
 //
+// The library has no lifecycle operations, so lifecycle.go answers them. lifecycle_xml.go and lifecycle_rules.go
+// translate between a bucket's configuration and lifecycle rules, and do not depend on the library.
+//
 // S3's own state is stored in two places:
 //
 //   - Metadata of a file whose names begin with "/" (attributes.go): its ETag, its tags, its checksum.

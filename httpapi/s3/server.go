@@ -36,6 +36,9 @@ type Store interface {
 	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
 	SetVersioning(ctx context.Context, rule *messages.SetVersioning) error
 	ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error)
+	// Lifecycle returns the lifecycle rules whose prefix begins with this one.
+	Lifecycle(ctx context.Context, tenant, prefix string) ([]*messages.LifecycleRule, error)
+	SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error)
 	// Content reads the version that row describes from a byte on.
 	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from, length uint64) (io.ReadCloser, error)
 	// Extents returns all extents of the version that row describes.
@@ -118,6 +121,7 @@ func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler)
 		return err
 	}
 	r.addCORSNamespace()
+	f.serveLifecycle(r)
 	if r.answer != nil {
 		writeXML(&ctx.Response, fasthttp.StatusOK, r.answer)
 	}

@@ -33,6 +33,7 @@ type rowStore struct {
 	Store
 	mu            sync.Mutex
 	rows          map[string]*messages.FileRow
+	rules         []*messages.LifecycleRule // of all tenants
 	writes, lists uint64
 	afterList     func() // called once, between the next list and its reply
 }

@@ -10,6 +10,7 @@ import { Files } from "./files/browse";
 import { messageOf, until } from "./format";
 import { Jobs } from "./pages/jobs";
 import { Licence } from "./pages/licence";
+import { Lifecycle } from "./pages/lifecycle";
 import { Links } from "./pages/links";
 import { Overview } from "./pages/overview";
 import { Placement } from "./pages/placement";
@@ -32,6 +33,7 @@ const pages: { name: IconName; title: string; View: FunctionComponent; forTenant
   { name: "placement", title: "Why is it here", View: Placement, forTenants: true },
   { name: "tenants", title: "Tenants", View: Tenants, forTenants: true },
   { name: "tiers", title: "Tiers", View: Tiers, forTenants: true },
+  { name: "lifecycle", title: "Lifecycle", View: Lifecycle, forTenants: true },
   { name: "links", title: "Links", View: Links },
   { name: "settings", title: "Settings", View: Settings },
   { name: "licence", title: "Licence", View: Licence },

@@ -66,6 +66,23 @@ export function parseBytes(text: string): number | undefined {
   return n;
 }
 
+const spanUnits = Object.entries({ d: 86_400, h: 3600, m: 60, s: 1 });
+
+/** Writes seconds without rounding, so that parseSpan returns the same number. */
+export function exactSpan(seconds: number): string {
+  const [unit, size] = spanUnits.find(([, size]) => seconds % size === 0)!;
+  return `${seconds / size}${unit}`;
+}
+
+/** Reads "90m", "12h" or "30d" as seconds. An empty text is undefined. */
+export function parseSpan(text: string): number | undefined {
+  if (!text.trim()) return undefined;
+  const [, digits, unit] = /^([1-9]\d{0,9}) *([dhms])$/.exec(text.trim()) ?? [];
+  const found = spanUnits.find(([name]) => name === unit);
+  if (!found) throw new Error(`"${text}" is not a time. Write it as 90m, 12h or 30d.`);
+  return Number(digits) * found[1];
+}
+
 /** Reads a number that is not negative. An empty text is undefined. */
 export function parseNumber(text: string): number | undefined {
   if (!text.trim()) return undefined;

@@ -43,6 +43,30 @@ test("a tier is changed and reset, and files move to another one", async () => {
   assert.equal((await get("/files/shards/part-159?receipt")).tier.asked, 2);
 });
 
+test("a lifecycle rule is previewed, saved, changed and removed", async () => {
+  const rules = async () => (await get("/lifecycle?prefix=/scratch/")).rules;
+  await put("/scratch/a", "twelve bytes");
+  await open("lifecycle");
+  await click("Add a rule");
+  await fill({ "Paths that begin with": "/scratch/", "Delete files after": "soon", Evict: true });
+  await click("Preview");
+  await see("is not a time");
+  await check("lifecycle-form");
+  await confirm("Preview", { "Delete files after": "36h", "Keep old versions for": "forever" });
+  await see("1 file, 12 B", dialog());
+  await check("lifecycle-preview");
+  assert.deepEqual(await rules(), []);
+  await confirm("Save");
+  await act("Change", "Preview", { "Move files to tier": ["3"], "Move files after": "1d" }, row("/scratch/"));
+  await confirm("Save");
+  await see("after 1d", row("/scratch/"));
+  const kept = { prefix: "/scratch/", expire_after_seconds: 129_600, evict: true, keep_versions_seconds: 0 };
+  assert.deepEqual(await rules(), [{ ...kept, move_to_tier: 3, move_after_seconds: 86_400 }]);
+  await check("lifecycle");
+  await act("Remove", "Remove", {}, row("/scratch/"));
+  await gone(row("/scratch/"));
+});
+
 test("settings are saved, but not over the change of another operator", async () => {
   await open("settings");
   await check("settings");

@@ -40,6 +40,7 @@ const (
 	exampleWorker = "n-0123456789abcdef"
 	examplePeer   = "https://west-1.example:8880"
 	exampleJob    = "4711"
+	exampleBackup = "8150"
 	exampleFile   = "/files/models/example.bin"
 )
 
@@ -56,6 +57,11 @@ var prepare = map[string]func(*contract) []string{
 	"completeUpload": (*contract).upload, "listUploads": (*contract).upload, "statBatch": (*contract).file,
 	"downloadFile": (*contract).file,
 	"listVersions": (*contract).oldVersion, "rollBack": (*contract).oldVersion,
+	"removeLifecycle": func(w *contract) []string {
+		w.must("PUT", "/lifecycle", `{"prefix":"/cache/","evict":true}`)
+		return nil
+	},
+	"listBackups": (*contract).backup, "releaseBackup": (*contract).backup,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,
 	"cancelDrain": func(w *contract) []string {
@@ -239,6 +245,15 @@ func (w *contract) link() []string {
 		w.must("POST", "/cluster/links", `{"name":"west","prefixes":["/shared/"],"endpoints":["`+w.peer+`"]}`)
 	}
 	return []string{examplePeer, w.peer}
+}
+
+// backup makes a backup, which has a pin.
+func (w *contract) backup() []string {
+	w.must("GET", "/cluster/backup", "")
+	var list struct{ Backups []struct{ ID json.Number } }
+	require.NoError(w.t, json.Unmarshal(w.must("GET", "/cluster/backups", ""), &list))
+	require.NotEmpty(w.t, list.Backups)
+	return []string{exampleBackup, list.Backups[0].ID.String()}
 }
 
 // file stores what the examples read.

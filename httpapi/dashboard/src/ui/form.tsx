@@ -60,10 +60,10 @@ export function Field({ name, label, value, hint, placeholder, required, secret,
   );
 }
 
-export function Check({ name, children }: { name: string; children: Content }) {
+export function Check({ name, checked, children }: { name: string; checked?: boolean; children: Content }) {
   return (
     <label class="check">
-      <input type="checkbox" name={name} />
+      <input type="checkbox" name={name} defaultChecked={checked} />
       {children}
     </label>
   );

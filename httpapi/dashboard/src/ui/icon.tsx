@@ -9,6 +9,7 @@ const outlines = {
   jobs: "M4 8h15l-4-4M20 16H5l4 4",
   tenants: "M12 4a4 4 0 1 0 .01 0M4 21c1-8 15-8 16 0",
   tiers: "M9 5h6M6 12h12M3 19h18",
+  lifecycle: "M5 3h14M5 21h14M7 3v4l10 10v4M17 3v4L7 17v4",
   links: "M3 9h6v6H3zM15 9h6v6h-6zM9 12h6",
   settings: "M4 7h16M4 17h16M9 4v6M15 14v6",
   licence: "M5 3h14v18l-7-4-7 4zM9 9h6",

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+const lifecycleRules = `{"tenant":"default","rules":[{"prefix":"/a/","evict":true,"keep_versions_seconds":7200},` +
+	`{"prefix":"/a/log","move_to_tier":3}]}`
+
+func TestLifecycleSet_KeepsTheTimeForOldVersionsUnlessItIsGiven(t *testing.T) {
+	c := newCLI(t)
+	c.server.Say("GET /lifecycle", said(lifecycleRules))
+	c.server.Say("PUT /lifecycle", said(lifecycleRules))
+	for line, want := range map[string]string{
+		"/a --expire-after 1h":               `"prefix":"/a/","expire_after_seconds":3600,"keep_versions_seconds":7200`,
+		"/a --evict --keep-versions inherit": `"prefix":"/a/","evict":true`,
+		"/a --keep-versions forever":         `"prefix":"/a/","keep_versions_seconds":0`,
+		"/a* --to-tier 3 --after 1d":         `"prefix":"/a","move_to_tier":3,"move_after_seconds":86400`,
+	} {
+		c.must(strings.Fields("lifecycle set " + line)...)
+		assert.JSONEq(t, "{"+want+"}", c.server.Asked[len(c.server.Asked)-1].Body, line)
+	}
+	for line, want := range map[string]string{
+		"/a": "give an action", "a --evict": "must start with /", "/a --after 1d": "needs --to-tier",
+		"/a --to-tier 0": "is not 1, 2 or 3", "/a --evict --expire-after=": "not a duration",
+	} {
+		o := c.run(strings.Fields("lifecycle set " + line)...)
+		assert.Equal(t, exitUsage, o.status, line)
+		assert.Contains(t, o.stderr, want, line)
+	}
+}
+
+func TestLifecycle_ShowsPrefixesAsRmTakesThem(t *testing.T) {
+	c := newCLI(t)
+	c.server.Say("GET /lifecycle", said(lifecycleRules))
+	assert.Equal(t,
+		"TENANT PREFIX ACTIONS\ndefault /a/ evict, keep versions 2h\ndefault /a/log* move to tier 3 at once",
+		lines(c.must("lifecycle", "ls")))
+	assert.Contains(t, c.run("lifecycle", "rm", "/a*").stderr, "has no rule for /a*")
+}

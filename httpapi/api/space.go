@@ -1,0 +1,40 @@
+package api
+
+// The kinds of a Pin.
+const (
+	PinDownload = "download"
+	PinLink     = "link"
+	PinBackup   = "backup"
+)
+
+// StatusSpace is the disk space of deleted content. All copies are counted.
+type StatusSpace struct {
+	DeadBytes   int64 `json:"dead_bytes"`   // no file, version or upload refers to them
+	PinnedBytes int64 `json:"pinned_bytes"` // the part of DeadBytes that cannot be freed until pins end
+	// PinnedBytesByKind can add up to more than PinnedBytes, because several pins may hold the same bytes.
+	PinnedBytesByKind map[string]int64 `json:"pinned_bytes_by_kind"`
+	Pins              []Pin            `json:"pins"` // the 16 largest
+}
+
+// Pin is a download, a link transfer or a backup that keeps deleted content on disk.
+type Pin struct {
+	Kind     string     `json:"kind"`
+	Bytes    int64      `json:"bytes"`
+	BackupID uint64     `json:"backup_id,omitempty"`
+	Until    *Timestamp `json:"until,omitempty"`     // of a backup
+	WorkerID string     `json:"worker_id,omitempty"` // the node that serves the download or the link
+	Tenant   string     `json:"tenant,omitempty"`    // only for an admin of the cluster
+	Path     string     `json:"path,omitempty"`      // only for an admin of the cluster
+}
+
+// Backup is a backup whose content the cluster still keeps.
+type Backup struct {
+	ID              uint64     `json:"id"`
+	Index           uint64     `json:"index"`            // log index of its catalog; 0 while it is being made
+	RestorableUntil *Timestamp `json:"restorable_until"` // at least; null: not known
+}
+
+// BackupList has the backups that are still restorable, oldest first.
+type BackupList struct {
+	Backups []Backup `json:"backups"`
+}

@@ -1,0 +1,178 @@
+package s3
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// renderedID begins the ID of an S3 rule that stands for a rule set by other means.
+const renderedID = "tiercel-"
+
+// toRules returns the lifecycle rules of a bucket's directory after config has replaced its configuration. The result
+// keeps the actions of the old rules that S3 cannot show.
+func toRules(dir string, config []bucketRule, old []*messages.LifecycleRule) ([]*messages.LifecycleRule, error) {
+	sources, before := map[string][]bucketRule{}, map[string]*messages.LifecycleRule{}
+	for _, rule := range old {
+		sources[rule.Prefix], before[rule.Prefix] = nil, rule
+	}
+	for _, r := range config {
+		sources[dir+r.keyPrefix()] = append(sources[dir+r.keyPrefix()], r)
+	}
+	var rules []*messages.LifecycleRule
+	for _, prefix := range slices.Sorted(maps.Keys(sources)) {
+		rule, err := mergeRules(prefix, sources[prefix])
+		if err != nil {
+			return nil, err
+		}
+		if len(sources[prefix]) > 0 {
+			if rule.Source, err = json.Marshal(sources[prefix]); err != nil {
+				return nil, err
+			}
+		}
+		if len(rule.Source) > model.MaxRuleSourceBytes {
+			return nil, badRule("too many rules have the prefix %q; combine them", prefix[len(dir):])
+		}
+		if before[prefix] != nil {
+			keepInexpressible(rule, before[prefix], sources[prefix])
+		}
+		if rule.HasAction() || rule.Source != nil {
+			rules = append(rules, rule)
+		}
+	}
+	return rules, nil
+}
+
+// mergeRules combines the enabled S3 rules of one prefix. If several set an age, the lowest applies.
+func mergeRules(prefix string, source []bucketRule) (*messages.LifecycleRule, error) {
+	rule, keep := &messages.LifecycleRule{Prefix: prefix}, uint64(0)
+	lower := func(age *uint64, days *int64) {
+		if days != nil {
+			*age = min(cmp.Or(*age, math.MaxUint64), uint64(*days)*daySeconds)
+		}
+	}
+	for _, r := range source {
+		if r.Status != "Enabled" {
+			continue
+		}
+		if e := r.Expiration; e != nil {
+			lower(&rule.ExpireAfterSeconds, e.Days)
+			if e.ExpiredObjectDeleteMarker != nil && *e.ExpiredObjectDeleteMarker {
+				rule.RemoveDeleteMarkers = true
+			}
+		}
+		if t := r.Transition; t != nil {
+			if rule.MoveToTier != 0 {
+				return nil, unsupportedError("more than one Transition for a prefix")
+			}
+			tier, _ := requestedTier(t.StorageClass) // check has accepted it
+			rule.MoveToTier = uint32(tier)
+			lower(&rule.MoveAfterSeconds, t.Days)
+		}
+		if r.Versions != nil {
+			lower(&keep, r.Versions.NoncurrentDays)
+		}
+		if r.Uploads != nil {
+			lower(&rule.AbortUploadsAfterSeconds, r.Uploads.DaysAfterInitiation)
+		}
+	}
+	if keep != 0 {
+		rule.KeepVersionsSeconds = &keep
+	}
+	return rule, nil
+}
+
+// keepInexpressible copies from the old rule what an S3 client could not have sent: eviction, a move to tier 1, keeping
+// versions for ever, and the exact value of an age that it has read rounded up and sent back under the same ID.
+func keepInexpressible(rule, old *messages.LifecycleRule, source []bucketRule) {
+	sentBack := slices.ContainsFunc(source, func(r bucketRule) bool { return strings.HasPrefix(r.ID, renderedID) })
+	exact := func(age *uint64, was uint64) {
+		if sentBack && *age == uint64(*wholeDays(was))*daySeconds {
+			*age = was
+		}
+	}
+	exact(&rule.ExpireAfterSeconds, old.ExpireAfterSeconds)
+	exact(&rule.MoveAfterSeconds, old.MoveAfterSeconds)
+	exact(&rule.AbortUploadsAfterSeconds, old.AbortUploadsAfterSeconds)
+	if rule.KeepVersionsSeconds != nil {
+		exact(rule.KeepVersionsSeconds, old.GetKeepVersionsSeconds())
+	} else if old.GetKeepVersionsSeconds() == 0 {
+		rule.KeepVersionsSeconds = old.KeepVersionsSeconds
+	}
+	if rule.MoveToTier == 0 && model.Tier(old.MoveToTier) == model.TierCritical {
+		rule.MoveToTier, rule.MoveAfterSeconds = old.MoveToTier, old.MoveAfterSeconds
+	}
+	rule.Evict = old.Evict
+}
+
+// wholeDays rounds an age up.
+func wholeDays(seconds uint64) *int64 { return new(int64((seconds + daySeconds - 1) / daySeconds)) }
+
+// toConfiguration returns the S3 rules for the lifecycle rules of a bucket's directory. They are those that a client
+// has written, unless a rule was set or changed by other means.
+func toConfiguration(dir string, rules []*messages.LifecycleRule) (config []bucketRule) {
+	for _, rule := range rules {
+		var source []bucketRule
+		if json.Unmarshal(rule.Source, &source) != nil {
+			source = nil
+		}
+		if !describes(source, rule) {
+			source = slices.DeleteFunc(source, func(r bucketRule) bool { return r.Status == "Enabled" })
+			source = append(source, renderRule(strings.TrimPrefix(rule.Prefix, dir), rule)...)
+		}
+		config = append(config, source...)
+	}
+	slices.SortStableFunc(config, func(a, b bucketRule) int {
+		return cmp.Compare(cmp.Or(a.Position, math.MaxInt), cmp.Or(b.Position, math.MaxInt))
+	})
+	return config
+}
+
+// describes reports whether putting source would leave the actions of the rule as they are.
+func describes(source []bucketRule, rule *messages.LifecycleRule) bool {
+	again, err := mergeRules(rule.Prefix, source)
+	if err != nil {
+		return false
+	}
+	keepInexpressible(again, rule, source)
+	again.Source = rule.Source
+	return proto.Equal(again, rule)
+}
+
+// renderRule returns S3 rules for the actions of a rule that S3 can express.
+func renderRule(keyPrefix string, rule *messages.LifecycleRule) (config []bucketRule) {
+	id := fmt.Sprintf("%s%08x", renderedID, crc32.ChecksumIEEE(append([]byte(keyPrefix), rule.Source...)))
+	empty := bucketRule{ID: id, Status: "Enabled", Filter: &ruleFilter{Prefix: &keyPrefix}}
+	r := empty
+	if rule.ExpireAfterSeconds != 0 {
+		r.Expiration = &expiration{Days: wholeDays(rule.ExpireAfterSeconds)}
+	}
+	if tier := model.Tier(rule.MoveToTier); tier == model.TierImportant || tier == model.TierRebuildable {
+		class := classOf(&messages.FileRow{TierAsked: rule.MoveToTier})
+		r.Transition = &transition{wholeDays(rule.MoveAfterSeconds), string(class)}
+	}
+	if keep := rule.GetKeepVersionsSeconds(); keep != 0 {
+		r.Versions = &noncurrentDays{wholeDays(keep)}
+	}
+	if rule.AbortUploadsAfterSeconds != 0 {
+		r.Uploads = &uploadDays{wholeDays(rule.AbortUploadsAfterSeconds)}
+	}
+	if r != empty {
+		config = append(config, r)
+	}
+	if rule.RemoveDeleteMarkers { // S3 does not allow it in one Expiration with Days
+		empty.ID, empty.Expiration = id+"-markers", &expiration{ExpiredObjectDeleteMarker: new(true)}
+		config = append(config, empty)
+	}
+	return config
+}

@@ -1,0 +1,182 @@
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+)
+
+const daySeconds = 24 * 3600
+
+type lifecycleConfiguration struct {
+	XMLName   xml.Name     `xml:"LifecycleConfiguration"`
+	Namespace string       `xml:"xmlns,attr"`
+	Rules     []bucketRule `xml:"Rule"`
+}
+
+// bucketRule is a lifecycle rule of S3. The source of a LifecycleRule is a list of them in JSON.
+type bucketRule struct {
+	Position   int    `xml:"-"` // in its configuration, from 1
+	ID         string `xml:",omitempty"`
+	Status     string
+	Prefix     *string         `json:",omitempty"` // the older form of Filter
+	Filter     *ruleFilter     `json:",omitempty"`
+	Expiration *expiration     `json:",omitempty"`
+	Transition *transition     `json:",omitempty"`
+	Versions   *noncurrentDays `json:",omitempty" xml:"NoncurrentVersionExpiration"`
+	Uploads    *uploadDays     `json:",omitempty" xml:"AbortIncompleteMultipartUpload"`
+}
+
+type (
+	ruleFilter struct {
+		Prefix *string     `json:",omitempty"`
+		And    *ruleFilter `json:",omitempty"`
+	}
+	expiration struct {
+		Days                      *int64 `json:",omitempty"`
+		ExpiredObjectDeleteMarker *bool  `json:",omitempty"`
+	}
+	transition struct {
+		Days         *int64
+		StorageClass string
+	}
+	noncurrentDays struct{ NoncurrentDays *int64 }
+	uploadDays     struct{ DaysAfterInitiation *int64 }
+)
+
+// lifecycleElements lists the supported elements of a configuration, by their parent.
+var lifecycleElements = map[string][]string{
+	"":                       {"LifecycleConfiguration"},
+	"LifecycleConfiguration": {"Rule"},
+	"Rule": {
+		"ID", "Status", "Prefix", "Filter", "Expiration", "Transition", "NoncurrentVersionExpiration",
+		"AbortIncompleteMultipartUpload",
+	},
+	"Filter":                         {"Prefix", "And"},
+	"And":                            {"Prefix"},
+	"Expiration":                     {"Days", "ExpiredObjectDeleteMarker"},
+	"Transition":                     {"Days", "StorageClass"},
+	"NoncurrentVersionExpiration":    {"NoncurrentDays"},
+	"AbortIncompleteMultipartUpload": {"DaysAfterInitiation"},
+}
+
+// unsupportedError names a part of a configuration that has no equivalent here.
+type unsupportedError string
+
+func (e unsupportedError) Error() string { return string(e) + " is not supported; nothing was changed" }
+
+// malformedError says why a document is not a lifecycle configuration.
+type malformedError string
+
+func (e malformedError) Error() string {
+	return "the lifecycle configuration is malformed: " + string(e)
+}
+
+func badRule(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "read lifecycle configuration", format, args...)
+}
+
+// parseLifecycle returns the rules of a configuration. It rejects every element that it would not enforce.
+func parseLifecycle(text []byte) ([]bucketRule, error) {
+	var config lifecycleConfiguration
+	if err := checkElements(xml.NewDecoder(bytes.NewReader(text)), ""); err != nil {
+		return nil, err
+	}
+	if err := xml.Unmarshal(text, &config); err != nil {
+		return nil, malformedError(err.Error())
+	}
+	if n := len(config.Rules); n == 0 || n > model.MaxLifecycleRules {
+		return nil, malformedError(fmt.Sprintf("it must have 1 to %d rules", model.MaxLifecycleRules))
+	}
+	ids := map[string]bool{}
+	for i := range config.Rules {
+		r := &config.Rules[i]
+		if r.ID != "" && ids[r.ID] || len(r.ID) > 255 {
+			return nil, badRule("the ID of rule %d must be unique, and have at most 255 bytes", i+1)
+		}
+		if err := r.check(); err != nil {
+			return nil, err
+		}
+		r.Position, ids[r.ID] = i+1, true
+	}
+	return config.Rules, nil
+}
+
+// checkElements reads the content of an element. It rejects unknown and repeated children, which decoding would drop.
+func checkElements(d *xml.Decoder, parent string) error {
+	for seen := map[string]bool{}; ; {
+		token, err := d.Token()
+		if _, end := token.(xml.EndElement); end || err == io.EOF {
+			return nil
+		} else if err != nil {
+			return malformedError(err.Error())
+		}
+		start, ok := token.(xml.StartElement)
+		name := start.Name.Local
+		switch known := slices.Contains(lifecycleElements[parent], name); {
+		case !ok:
+			continue
+		case !known && parent == "":
+			return malformedError("its root must be LifecycleConfiguration")
+		case !known:
+			return unsupportedError(name + " in " + parent)
+		case seen[name] && name != "Rule":
+			return unsupportedError("more than one " + name + " in " + cmp.Or(parent, "a request"))
+		}
+		seen[name] = true
+		if err := checkElements(d, name); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *bucketRule) check() (err error) {
+	days := func(name string, n *int64, least int64) {
+		if most := int64(model.MaxKeepSeconds / daySeconds); n == nil || *n < least || *n > most {
+			err = cmp.Or(err, badRule("%s must be a number from %d to %d", name, least, most))
+		}
+	}
+	switch {
+	case r.Status != "Enabled" && r.Status != "Disabled":
+		return malformedError("the Status of a rule must be Enabled or Disabled")
+	case len(r.prefixes()) > 1:
+		return malformedError("a rule has more than one Prefix")
+	case r.Expiration == nil && r.Transition == nil && r.Versions == nil && r.Uploads == nil:
+		return badRule("a rule needs at least one action")
+	}
+	if e := r.Expiration; e != nil && (e.Days != nil || e.ExpiredObjectDeleteMarker == nil) {
+		days("Days of Expiration", e.Days, 1)
+	}
+	if t := r.Transition; t != nil {
+		if tier, _ := requestedTier(t.StorageClass); tier == model.TierUnset { // also of an unknown class
+			return badRule("a Transition to %q is not supported; use STANDARD_IA or REDUCED_REDUNDANCY", t.StorageClass)
+		}
+		days("Days of Transition", t.Days, 0)
+	}
+	if r.Versions != nil {
+		days("NoncurrentDays", r.Versions.NoncurrentDays, 1)
+	}
+	if r.Uploads != nil {
+		days("DaysAfterInitiation", r.Uploads.DaysAfterInitiation, 1)
+	}
+	return err
+}
+
+// prefixes returns the Prefix elements of a rule. A valid rule has at most one.
+func (r *bucketRule) prefixes() (all []string) {
+	for f := (&ruleFilter{Prefix: r.Prefix, And: r.Filter}); f != nil; f = f.And {
+		if f.Prefix != nil {
+			all = append(all, *f.Prefix)
+		}
+	}
+	return all
+}
+
+// keyPrefix returns the prefix of the keys that a valid rule covers.
+func (r *bucketRule) keyPrefix() string { return strings.Join(r.prefixes(), "") }
