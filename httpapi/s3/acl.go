@@ -85,6 +85,10 @@ func (f *files) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]b
 			return nil, f.failure(err)
 		}
 		r.answer = []byte{}
+	case auth.GetLifecycleConfigurationAction, auth.PutLifecycleConfigurationAction:
+		if err := c.serveLifecycle(r); err != nil {
+			return nil, f.failure(err)
+		}
 	}
 	return []byte(`{"Owner":"` + c.tenant + `"}`), nil
 }

@@ -14,67 +14,56 @@ import (
 	"tiercel/messages"
 )
 
-// serveLifecycle replaces the library's response to a request for a bucket's lifecycle configuration. The library
-// checks the signature, has the backend authorize the request (which sets r.caller), and then answers NotImplemented.
-func (f *files) serveLifecycle(r *request) {
-	response := &r.http.Response
-	if r.subresource != "lifecycle" || r.caller == nil || response.StatusCode() != http.StatusNotImplemented {
-		return
-	}
-	var err error
+// serveLifecycle answers a request for a bucket's lifecycle configuration, in place of the library's NotImplemented.
+func (c *caller) serveLifecycle(r *request) (err error) {
+	answer := []byte{}
 	if r.reads() {
-		err = f.getLifecycle(r)
+		answer, err = c.getLifecycle(r)
 	} else {
-		err = f.changeLifecycle(r)
+		err = c.changeLifecycle(r)
 	}
 	if unsupported, ok := errors.AsType[unsupportedError](err); ok {
-		err = notImplemented(unsupported.Error())
-	} else if malformed, ok := errors.AsType[malformedError](err); ok {
-		err = s3err.APIError{
+		return notImplemented(unsupported.Error())
+	}
+	if malformed, ok := errors.AsType[malformedError](err); ok {
+		return s3err.APIError{
 			Code: "MalformedXML", Description: malformed.Error(), HTTPStatusCode: http.StatusBadRequest,
 		}
 	}
-	if err != nil {
-		f.audit(r.http, "/"+r.bucket, err)
-		Refuse(response, f.failure(err))
+	if err == nil {
+		r.answer = answer
 	}
+	return err
 }
 
-func (f *files) getLifecycle(r *request) error {
-	c, err := f.bucket(r.http, r.bucket)
-	if err != nil {
-		return err
-	}
+func (c *caller) getLifecycle(r *request) ([]byte, error) {
 	dir := "/" + r.bucket + "/"
-	rules, err := f.Store.Lifecycle(r.http, c.tenant, dir)
+	rules, err := c.Store.Lifecycle(r.http, c.tenant, dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	config := lifecycleConfiguration{
 		Namespace: "http://s3.amazonaws.com/doc/2006-03-01/", Rules: toConfiguration(dir, rules),
 	}
 	if len(config.Rules) == 0 {
-		return s3err.APIError{
+		return nil, s3err.APIError{
 			Code: "NoSuchLifecycleConfiguration", Description: "The lifecycle configuration does not exist",
 			HTTPStatusCode: http.StatusNotFound,
 		}
 	}
 	text, err := xml.Marshal(config)
-	writeXML(&r.http.Response, http.StatusOK, append([]byte(xml.Header), text...))
-	return err
+	return append([]byte(xml.Header), text...), err
 }
 
 // changeLifecycle serves PUT, and DELETE as a PUT without rules.
-func (f *files) changeLifecycle(r *request) error {
-	c, err := f.caller(r.http, model.RoleReadWrite)
-	if err != nil {
+func (c *caller) changeLifecycle(r *request) (err error) {
+	if _, err := c.files.caller(r.http, model.RoleReadWrite); err != nil {
 		return err
 	}
 	if _, err := c.readRecord(r.http, r.bucket); err != nil { // a cached record may be that of a deleted bucket
 		return err
 	}
 	var config []bucketRule
-	status := http.StatusNoContent
 	if r.method == "PUT" {
 		text := r.http.Request.Body()
 		sum := md5.Sum(text)
@@ -87,9 +76,7 @@ func (f *files) changeLifecycle(r *request) error {
 		if config, err = parseLifecycle(text); err != nil {
 			return err
 		}
-		status = http.StatusOK
 	}
-	writeXML(&r.http.Response, status, nil)
 	return c.replaceLifecycle(r.http, r.bucket, func(dir string, old lifecycleRules) (lifecycleRules, error) {
 		return toRules(dir, config, old)
 	})

@@ -121,9 +121,11 @@ func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler)
 		return err
 	}
 	r.addCORSNamespace()
-	f.serveLifecycle(r)
 	if r.answer != nil {
 		writeXML(&ctx.Response, fasthttp.StatusOK, r.answer)
+		if ctx.IsDelete() {
+			ctx.SetStatusCode(fasthttp.StatusNoContent)
+		}
 	}
 	if ctx.Response.StatusCode() == fasthttp.StatusBadRequest {
 		// A client that signed for another region learns ours, even from an answer to HEAD.
