@@ -186,7 +186,7 @@ func (f *ruleFlags) addTo(cmd *command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.expireAfter, "expire-after", "", "delete a file at this `AGE`: 12h, 30d")
 	flags.IntVar(&f.rule.MoveToTier, "to-tier", 0, "move files to this `TIER`")
-	flags.StringVar(&f.moveAfter, "after", "", "with --to-tier: move a file at this `AGE` (default: at once)")
+	flags.StringVar(&f.moveAfter, "after", "", "with --to-tier: move a file at this `AGE` (default: immediately)")
 	flags.BoolVar(&f.rule.Evict, "evict", false, "delete the oldest tier 3 files when their disks are short of space")
 	flags.StringVar(&f.keepVersions, "keep-versions", "",
 		"remove a replaced version after this `TIME`: 30d, forever, or inherit from a shorter prefix")
@@ -238,7 +238,7 @@ func ruleActions(r api.LifecycleRule) string {
 	}
 	add(r.ExpireAfterSeconds != 0, "expire after "+spanText(r.ExpireAfterSeconds))
 	move := fmt.Sprintf("move to tier %d", r.MoveToTier)
-	add(r.MoveToTier != 0 && r.MoveAfterSeconds == 0, move+" at once")
+	add(r.MoveToTier != 0 && r.MoveAfterSeconds == 0, move+" immediately")
 	add(r.MoveToTier != 0 && r.MoveAfterSeconds != 0, move+" after "+spanText(r.MoveAfterSeconds))
 	add(r.Evict, "evict")
 	if keep := r.KeepVersionsSeconds; keep != nil {

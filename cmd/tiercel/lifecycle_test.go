@@ -37,7 +37,7 @@ func TestLifecycle_ShowsPrefixesAsRmTakesThem(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("GET /lifecycle", said(lifecycleRules))
 	assert.Equal(t,
-		"TENANT PREFIX ACTIONS\ndefault /a/ evict, keep versions 2h\ndefault /a/log* move to tier 3 at once",
+		"TENANT PREFIX ACTIONS\ndefault /a/ evict, keep versions 2h\ndefault /a/log* move to tier 3 immediately",
 		lines(c.must("lifecycle", "ls")))
 	assert.Contains(t, c.run("lifecycle", "rm", "/a*").stderr, "has no rule for /a*")
 }

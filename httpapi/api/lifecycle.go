@@ -6,7 +6,7 @@ type LifecycleRule struct {
 	Prefix             string `json:"prefix"` // begins with "/", and need not end with it
 	ExpireAfterSeconds uint64 `json:"expire_after_seconds,omitempty"`
 	MoveToTier         int    `json:"move_to_tier,omitempty"`
-	MoveAfterSeconds   uint64 `json:"move_after_seconds,omitempty"` // 0: at once
+	MoveAfterSeconds   uint64 `json:"move_after_seconds,omitempty"` // 0: immediately
 	Evict              bool   `json:"evict,omitempty"`              // of tier 3 files, when disks are short of space
 	// KeepVersionsSeconds is how long a replaced version is kept. 0: for ever; nil: not set.
 	KeepVersionsSeconds      *uint64 `json:"keep_versions_seconds,omitempty"`

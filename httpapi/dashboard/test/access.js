@@ -15,7 +15,13 @@ test("a tenant sees only its pages and files, until its token is revoked", async
   await put("/ours.txt", "of acme", { "X-Tenant-ID": "acme" });
   await signIn("trainer");
   await see("ours.txt");
-  assert.deepEqual(await page.locator("header nav a").allInnerTexts(), ["Files", "Why is it here", "Tenants", "Tiers"]);
+  assert.deepEqual(await page.locator("header nav a").allInnerTexts(), [
+    "Files",
+    "Why is it here",
+    "Tenants",
+    "Tiers",
+    "Lifecycle",
+  ]);
   await open("workers");
   await see("your token does not allow it");
   await open("tenants");

@@ -18,7 +18,7 @@ const actionsOf = (r: Rule) =>
   [
     r.expire_after_seconds && `expire after ${age(r.expire_after_seconds)}`,
     r.move_to_tier &&
-      `move to tier ${tierName(r.move_to_tier)} ${r.move_after_seconds ? `after ${age(r.move_after_seconds)}` : "at once"}`,
+      `move to tier ${tierName(r.move_to_tier)} ${r.move_after_seconds ? `after ${age(r.move_after_seconds)}` : "immediately"}`,
     r.evict && "evict",
     r.keep_versions_seconds !== undefined && `keep old versions ${age(r.keep_versions_seconds)}`,
     r.remove_delete_markers && "remove delete markers",
@@ -84,7 +84,7 @@ const edit = (tenant: string, rule?: Rule): Question => ({
         value={rule?.move_to_tier}
         options={[["", "None"], ...tierOptions]}
       />
-      <Field name="move" label="Move files after" value={age(rule?.move_after_seconds)} placeholder="At once" />
+      <Field name="move" label="Move files after" value={age(rule?.move_after_seconds)} placeholder="Immediately" />
       <Field
         name="keep"
         label="Keep old versions for"
