@@ -20,6 +20,7 @@ import (
 type backupStream struct {
 	s     *Server
 	index uint64
+	pin   uint64 // id; 0: none
 	at    uint64 // offset of the end of rest
 	total uint64
 	rest  []byte
@@ -45,6 +46,7 @@ func (c *call) backup() error {
 	}
 	first, err := operate[*messages.FetchSnapshotReply](c, &messages.FetchSnapshot{Index: made.Index})
 	if err != nil {
+		c.s.releaseUnused(made.Pin.GetId())
 		return err
 	}
 	if len(first.Data) == 0 || first.TotalBytes < uint64(len(first.Data)) {
@@ -52,7 +54,7 @@ func (c *call) backup() error {
 	}
 	st := &backupStream{
 		s: c.s, index: made.Index, at: uint64(len(first.Data)), total: first.TotalBytes, rest: first.Data,
-		route: c.route, start: c.start, id: string(c.id),
+		route: c.route, start: c.start, id: string(c.id), pin: made.Pin.GetId(),
 	}
 	h := &c.ctx.Response.Header
 	h.SetContentType("application/vnd.tiercel.snapshot")
@@ -126,6 +128,7 @@ func (st *backupStream) Close() error {
 	st.done = true
 	if len(st.rest) > 0 || st.at < st.total {
 		st.s.met.cutResponses.Inc()
+		st.s.releaseUnused(st.pin)
 		if st.action != nil {
 			st.action.Outcome, st.action.Detail = string(model.CodeUnavailable),
 				fmt.Sprintf("the answer was cut after %d of %d bytes", st.at-uint64(len(st.rest)), st.total)
@@ -137,6 +140,15 @@ func (st *backupStream) Close() error {
 	st.route.metrics.observe(fasthttp.StatusOK, time.Since(st.start))
 	st.s.inFlight.Add(-1)
 	return nil
+}
+
+// releaseUnused ends the pin of a backup that did not reach its client. If that fails, the pin expires as usual.
+func (s *Server) releaseUnused(pin uint64) {
+	if pin != 0 {
+		ctx, cancel := context.WithTimeout(s.base, debtTimeout)
+		defer cancel()
+		_, _ = s.gw.Ask(ctx, &messages.ReleaseBackup{Id: pin})
+	}
 }
 
 // learnArchive adds the state of the archive to a status, if the master reports it in time.

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,17 +14,20 @@ import (
 
 // fakeBackup is the snapshot that the fake has.
 type fakeBackup struct {
-	content []byte
-	polls   uint64 // so many replies say that it is pending
-	gone    uint64 // from this offset on it cannot be read; 0: it can
-	archive *messages.DescribeArchiveReply
+	released atomic.Uint64 // id of a pin
+	content  []byte
+	polls    uint64 // so many replies say that it is pending
+	gone     uint64 // from this offset on it cannot be read; 0: it can
+	archive  *messages.DescribeArchiveReply
 }
 
 func (g *fakeGateway) PrepareBackup(context.Context) (*messages.PrepareBackupReply, error) {
 	if g.notReady != "" {
 		return nil, errNoMaster
 	}
-	return &messages.PrepareBackupReply{Index: 77, Term: 3, ClusterId: "c-1", Generation: 2}, nil
+	return &messages.PrepareBackupReply{
+		Index: 77, Term: 3, ClusterId: "c-1", Generation: 2, Pin: &messages.BackupPin{Id: 76, UntilUnixMs: 1000},
+	}, nil
 }
 
 func (g *fakeGateway) ReadBackup(_ context.Context, index, offset uint64) (*messages.FetchSnapshotReply, error) {
@@ -55,6 +59,8 @@ func TestBackup_StreamsTheSnapshotAndNamesItsIndex(t *testing.T) {
 	require.Equal(t, 200, r.status)
 	assert.Equal(t, w.gw.backup.content, r.body)
 	assert.Equal(t, "77", r.header.Get("X-Backup-Index"))
+	assert.Equal(t, "76", r.header.Get("X-Backup-ID"))
+	assert.Equal(t, "1970-01-01T00:00:01Z", r.header.Get("X-Backup-Restorable-Until"))
 	assert.Equal(t, "2", r.header.Get("X-Backup-Generation"))
 	assert.Equal(t, "c-1", r.header.Get("X-Cluster-Id"))
 	assert.Equal(t, "345678", r.header.Get("Content-Length"))
@@ -83,6 +89,7 @@ func TestBackup_IsInTheAuditLogWithWhatBecameOfItsStream(t *testing.T) {
 		assert.Equal(t, want.detail, a.Detail)
 		assert.Equal(t, 200, a.Status)
 		assert.Empty(t, received, "one line")
+		assert.Equal(t, gone != 0, w.gw.backup.released.Load() == 76, "only a backup that was cut loses its pin")
 	}
 }
 

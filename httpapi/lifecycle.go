@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
@@ -157,7 +158,7 @@ func decodeLifecycleRule(prefix string, obj object) (*messages.LifecycleRule, er
 		return nil, problem
 	case obj["move_after_seconds"] != nil && r.MoveToTier == 0:
 		return nil, badJSON(`"move_after_seconds" needs "move_to_tier"`)
-	case !r.HasAction():
+	case !lifecycle.Acts(r):
 		return nil, badJSON(`the rule has no action, such as "expire_after_seconds", "move_to_tier" or "evict"; ` +
 			"DELETE /lifecycle?prefix= removes a rule")
 	}

@@ -58,6 +58,7 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 		}
 		return answered(g.PrepareBackup(ctx))
 	case *messages.ReleaseBackup:
+		g.backup.released.Store(m.Id)
 		return &messages.ReleaseBackupReply{}, nil
 	case *messages.FetchSnapshot:
 		return answered(g.ReadBackup(ctx, m.Index, m.Offset))

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -27,6 +28,9 @@ func toRules(dir string, config []bucketRule, old []*messages.LifecycleRule) ([]
 		sources[rule.Prefix], before[rule.Prefix] = nil, rule
 	}
 	for _, r := range config {
+		if model.CheckPrefix(dir+r.keyPrefix()) != nil {
+			return nil, badRule("no key can begin with the Prefix %.100q", r.keyPrefix())
+		}
 		sources[dir+r.keyPrefix()] = append(sources[dir+r.keyPrefix()], r)
 	}
 	var rules []*messages.LifecycleRule
@@ -46,7 +50,7 @@ func toRules(dir string, config []bucketRule, old []*messages.LifecycleRule) ([]
 		if before[prefix] != nil {
 			keepInexpressible(rule, before[prefix], sources[prefix])
 		}
-		if rule.HasAction() || rule.Source != nil {
+		if lifecycle.Acts(rule) || rule.Source != nil {
 			rules = append(rules, rule)
 		}
 	}

@@ -104,6 +104,7 @@ func TestLifecycle_AnythingElseIsRejectedByName(t *testing.T) {
 		{"InvalidArgument", "GLACIER", strings.Replace(toTier3, "REDUCED_REDUNDANCY", "GLACIER", 1)},
 		{"InvalidArgument", "Days of Expiration", "<Expiration><Days>0</Days></Expiration>"},
 		{"InvalidArgument", "Days of Expiration", "<Expiration><Days>213503982334602</Days></Expiration>"},
+		{"InvalidArgument", "no key can begin", oneDay + "<Prefix>/a</Prefix>"},
 		{"InvalidArgument", "one action", ""},
 		{"InvalidArgument", "unique", "<ID>a</ID>" + oneDay + "</Rule><Rule><ID>a</ID>" + enabled + oneDay},
 		{"MalformedXML", "more than one Prefix", oneDay + "<Prefix>a</Prefix><Filter><Prefix>b</Prefix></Filter>"},

@@ -36,6 +36,7 @@ test("a read-only token gets no controls, and signing out forgets it", async () 
   const pages = {
     workers: "store-4",
     tiers: "Consistency",
+    lifecycle: "There are no rules",
     settings: "upgrade.hold",
     links: "No links",
     files: "No files",

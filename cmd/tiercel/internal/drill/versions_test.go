@@ -43,6 +43,7 @@ func TestVersions(t *testing.T) {
 		"an-upload-ends-once":            (*versionedBucket).uploadEnds,
 		"a-directory-is-one-moment":      (*versionedBucket).oneMoment,
 		"versions-and-uploads-do-expire": (*versionedBucket).expiry,
+		"lifecycle-rules-are-shared":     (*versionedBucket).lifecycle,
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := &versionedBucket{t, c, s3Client(addresses[0]), &name}
@@ -246,4 +247,28 @@ func (b *versionedBucket) expiry() {
 		return err != nil && strings.Contains(err.Error(), "NoSuchUpload") && len(b.ids()) == 1
 	}))
 	assert.Equal(t, []string{*current}, b.ids())
+}
+
+// lifecycle uses one rule through the command line and S3.
+func (b *versionedBucket) lifecycle() {
+	t, ctx, dir := b.t, b.t.Context(), "/"+*b.name
+	b.put("old/k", "12345")
+	b.put("other", "stays")
+	assert.Regexp(t, `covered +1 file, 5 B`, b.cli("lifecycle", "set", dir+"/old", "--expire-after", "1s", "--dry-run"))
+	b.cli("lifecycle", "set", dir+"/old", "--expire-after", "1s", "--evict")
+	read, err := b.s3.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: b.name})
+	require.NoError(t, err)
+	_, err = b.s3.PutBucketLifecycleConfiguration(ctx, &s3.PutBucketLifecycleConfigurationInput{
+		Bucket: b.name, LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: read.Rules},
+	})
+	require.NoError(t, err)
+	assert.Contains(t, b.cli("lifecycle", "ls", dir), "expire after 1s, evict")
+	require.True(t, procs.Until(procs.Timeout, func() bool {
+		return strings.Contains(b.get("old/k", nil), "NoSuchKey")
+	}))
+	assert.Equal(t, "stays", b.get("other", nil))
+	b.remove("other", nil)
+	_, err = b.s3.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: b.name})
+	require.NoError(t, err)
+	assert.Contains(t, b.cli("lifecycle", "ls", dir), "no lifecycle rules")
 }
