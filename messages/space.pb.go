@@ -293,13 +293,14 @@ func (x *ReaderPin) GetLeaseMs() uint64 {
 // SpaceReport is compaction's account of dead space. Bytes are those on disk, of all copies.
 type SpaceReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	DeadBytes     uint64                 `protobuf:"varint,1,opt,name=dead_bytes,json=deadBytes,proto3" json:"dead_bytes,omitempty"`       // no file, version or upload refers to them
-	PinnedBytes   uint64                 `protobuf:"varint,2,opt,name=pinned_bytes,json=pinnedBytes,proto3" json:"pinned_bytes,omitempty"` // the part of dead_bytes that pins hold
-	ByKind        []*SpaceReport_Pin     `protobuf:"bytes,3,rep,name=by_kind,json=byKind,proto3" json:"by_kind,omitempty"`                 // only kind and bytes; one for each PinKind, in order
-	Pins          []*SpaceReport_Pin     `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`                                   // the 16 largest
-	Reclaiming    bool                   `protobuf:"varint,5,opt,name=reclaiming,proto3" json:"reclaiming,omitempty"`                      // compaction or eviction is about to free space on a disk that is short of it
-	Applied       uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`                            // log index of the rows that it was made from
-	Unpinning     bool                   `protobuf:"varint,7,opt,name=unpinning,proto3" json:"unpinning,omitempty"`                        // it would free space there if not for pins that may end within seconds
+	DeadBytes     uint64                 `protobuf:"varint,1,opt,name=dead_bytes,json=deadBytes,proto3" json:"dead_bytes,omitempty"`             // no file, version or upload refers to them
+	PinnedBytes   uint64                 `protobuf:"varint,2,opt,name=pinned_bytes,json=pinnedBytes,proto3" json:"pinned_bytes,omitempty"`       // the part of dead_bytes that pins hold
+	ByKind        []*SpaceReport_Pin     `protobuf:"bytes,3,rep,name=by_kind,json=byKind,proto3" json:"by_kind,omitempty"`                       // only kind and bytes; one for each PinKind, in order
+	Pins          []*SpaceReport_Pin     `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`                                         // the 16 largest
+	Reclaiming    bool                   `protobuf:"varint,5,opt,name=reclaiming,proto3" json:"reclaiming,omitempty"`                            // compaction or eviction is about to free space on a disk that is short of it
+	Applied       uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`                                  // log index of the rows that it was made from
+	Unpinning     bool                   `protobuf:"varint,7,opt,name=unpinning,proto3" json:"unpinning,omitempty"`                              // it would free space there if not for pins that may end within seconds
+	FreeableBytes uint64                 `protobuf:"varint,8,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"` // at most this much can be freed without an operator: by compaction, and by eviction
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -381,6 +382,13 @@ func (x *SpaceReport) GetUnpinning() bool {
 		return x.Unpinning
 	}
 	return false
+}
+
+func (x *SpaceReport) GetFreeableBytes() uint64 {
+	if x != nil {
+		return x.FreeableBytes
+	}
+	return 0
 }
 
 type SpaceReport_Pin struct {
@@ -496,7 +504,7 @@ const file_messages_space_proto_rawDesc = "" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x18\n" +
 	"\avolumes\x18\x05 \x03(\x04R\avolumes\x12\x19\n" +
-	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\xc9\x03\n" +
+	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\xf0\x03\n" +
 	"\vSpaceReport\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\x01 \x01(\x04R\tdeadBytes\x12!\n" +
@@ -507,7 +515,8 @@ const file_messages_space_proto_rawDesc = "" +
 	"reclaiming\x18\x05 \x01(\bR\n" +
 	"reclaiming\x12\x18\n" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x1c\n" +
-	"\tunpinning\x18\a \x01(\bR\tunpinning\x1a\xb8\x01\n" +
+	"\tunpinning\x18\a \x01(\bR\tunpinning\x12%\n" +
+	"\x0efreeable_bytes\x18\b \x01(\x04R\rfreeableBytes\x1a\xb8\x01\n" +
 	"\x03Pin\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.tiercel.v1.PinKindR\x04kind\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x0e\n" +

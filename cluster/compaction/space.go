@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
@@ -15,6 +16,7 @@ type Space struct {
 	Settings  *messages.Settings
 	Backups   []*messages.BackupPin
 	RunningMs uint64 // the expiry clock
+	Evictable bool   // a lifecycle rule allows to evict some files
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Disks   map[string]*messages.CapacityReport // by worker
@@ -116,6 +118,12 @@ func (s *Space) Report() *messages.SpaceReport {
 	}
 	for _, row := range s.Rows {
 		dead[row.Id] = deadBytes(row) * uint64(len(row.Members))
+		if !Pinned(lasting, row) {
+			r.FreeableBytes += dead[row.Id]
+			if s.Evictable && row.Tier == uint32(model.TierRebuildable) {
+				r.FreeableBytes += uint64(row.LiveBytes) * uint64(len(row.Members))
+			}
+		}
 		wanted := s.freeable(row) && onShortDisk(row, s.Short)
 		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {
 			r.PinnedBytes += dead[row.Id]

@@ -152,7 +152,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	c.askReaders(ctx, s.Volumes)
 	c.space.Rows, c.space.Settings, c.space.Backups = s.Volumes, c.cluster.GetSettings(), c.cluster.GetPins()
-	c.space.Readers, c.space.RunningMs = c.readerPins(), s.Expiry.GetRunningMs()
+	c.space.Readers, c.space.RunningMs, c.space.Evictable = c.readerPins(), s.Expiry.GetRunningMs(), s.Evictable
 	c.planVolumes(ctx)
 	c.dropUnpinned(ctx)
 	report := c.space.Report()
@@ -218,7 +218,10 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 	c.once(ctx, id, "drop a volume",
 		&messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{
 			Volume: id, Generation: row.Generation,
-		}}}, func(ctx *runtime.Context) { c.deleteCopies(ctx, row) })
+		}}}, func(ctx *runtime.Context) {
+			delete(c.readers.first, id)
+			c.deleteCopies(ctx, row)
+		})
 }
 
 // deleteCopies frees the space of a dropped volume at once. The sweep of actors/master/repair finds the copies of

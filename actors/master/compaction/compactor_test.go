@@ -127,7 +127,7 @@ func (d *dump) worker(node string) mastertest.Func {
 			}
 			d.under++
 			d.most = max(d.most, d.under)
-			ctx.Reply(&messages.ReadExtentReply{
+			ctx.SendBulk(ctx.Sender(), &messages.ReadExtentReply{
 				Header: messages.ReplyHeader(m.Header), Body: make([]byte, m.To-m.From), Node: node,
 			})
 		case *messages.CheckCopy:

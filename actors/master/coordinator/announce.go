@@ -7,7 +7,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/cluster/workers"
@@ -36,10 +35,7 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 		reason = c.whyFull(tier)
 	}
 	if full {
-		reason = "every disk is full " + c.FullUpTo() + "; reads and deletes go on"
-		if advice := compaction.Advice(c.space); advice != "" {
-			reason += "; " + advice
-		}
+		reason = c.withPins("every disk is full " + c.FullUpTo() + "; reads and deletes go on")
 	}
 	if ready == c.ready && reason == c.reason {
 		return

@@ -44,7 +44,7 @@ func (c *Coordinator) grant(
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"each open volume of tier %d has a replica on a full disk; others are being opened elsewhere", item.Tier))
 	case full || c.AllFull():
-		g.Error = messages.FromError(c.noRoom(tier))
+		g.Error = messages.FromError(c.noRoom(c.whyFull(tier), true))
 	case c.AllFailing() != "":
 		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"no disk takes new content; that of %s", c.AllFailing()))

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -240,10 +241,10 @@ func (c *Coordinator) room(
 ) *messages.BeginGrant {
 	if item.ReserveOnly {
 		g := &messages.BeginGrant{Item: item.Item}
-		if free, known := c.Free(); known && item.WriteBytes > free {
-			g.Error = messages.FromError(model.Errorf(model.CodeClusterFull, "begin",
+		if free, known := c.Free(); known && item.WriteBytes > free+c.space.GetFreeableBytes() {
+			g.Error = messages.FromError(c.noRoom(c.withPins(fmt.Sprintf(
 				"the file has %d bytes, and all disks together can take %d; delete files or add space",
-				item.WriteBytes, free))
+				item.WriteBytes, free+c.space.GetFreeableBytes())), false))
 		}
 		return g
 	}

@@ -50,14 +50,23 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 	return true
 }
 
-// noRoom returns the error for a write for which the disks have no room. While space may be about to be freed, the
-// error tells the gateway to try again until the write's deadline.
-func (c *Coordinator) noRoom(tier model.Tier) error {
-	err := model.Errorf(model.CodeClusterFull, "begin", "%s", c.whyFull(tier))
-	if s := c.space; s == nil || s.Reclaiming || s.Unpinning || s.Applied < c.freedAt {
+// noRoom returns the error for a write for which the disks have no room. If space is about to be freed and that would
+// help, or if the compactor has not seen the newest deletions yet, the error tells the gateway to try again until the
+// write's deadline.
+func (c *Coordinator) noRoom(text string, freeingHelps bool) error {
+	err := model.Errorf(model.CodeClusterFull, "begin", "%s", text)
+	if s := c.space; s == nil || s.Applied < c.freedAt || freeingHelps && (s.Reclaiming || s.Unpinning) {
 		return err.With(model.DetailReason, model.ReasonReclaiming)
 	}
 	return err
+}
+
+// withPins adds to a text about full disks which pins hold space.
+func (c *Coordinator) withPins(text string) string {
+	if advice := compaction.Advice(c.space); advice != "" {
+		return text + "; " + advice
+	}
+	return text
 }
 
 // whyFull says that the disks have no room for a tier, and what to do.
@@ -68,10 +77,7 @@ func (c *Coordinator) whyFull(tier model.Tier) string {
 		text = fmt.Sprintf("the disks are too full for tier %d, and the rest is kept for more valuable data; "+
 			"delete files, set a lifecycle rule, or add space", tier)
 	}
-	if advice := compaction.Advice(c.space); advice != "" {
-		text += "; " + advice
-	}
-	return text
+	return c.withPins(text)
 }
 
 func smallWrite(tier model.Tier) *messages.BeginItem {

@@ -220,7 +220,7 @@ func (s *soak) checkDiskUse() {
 		s.admin(http.MethodGet, "/tiers", "", &tiers)
 		onDisk, live = 0, 0
 		for _, tier := range tiers.Tiers {
-			live += tier.LogicalBytes * int64(min(tier.Copies, len(s.c.Nodes)))
+			live += *tier.LogicalBytes * int64(min(tier.Copies, len(s.c.Nodes)))
 		}
 		for _, n := range s.c.Nodes {
 			_ = filepath.WalkDir(filepath.Join(n.Dir(), "volumes"), func(_ string, d fs.DirEntry, err error) error {
