@@ -2007,7 +2007,7 @@ func (x *Expire) GetElapsedMs() uint64 {
 
 // Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
 // It reads a bounded number of rows. The result's id is the number of files, and its detail "next" is the `after` with
-// which to continue.
+// which to continue, unless it has read the last row.
 type Evict struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Needs         []*Evict_Need          `protobuf:"bytes,1,rep,name=needs,proto3" json:"needs,omitempty"`

@@ -301,6 +301,7 @@ type SpaceReport struct {
 	Applied       uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`                                  // log index of the rows that it was made from
 	Unpinning     bool                   `protobuf:"varint,7,opt,name=unpinning,proto3" json:"unpinning,omitempty"`                              // it would free space there if not for pins that may end within seconds
 	FreeableBytes uint64                 `protobuf:"varint,8,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"` // at most this much can be freed without an operator: by compaction, and by eviction
+	Squeezed      []string               `protobuf:"bytes,9,rep,name=squeezed,proto3" json:"squeezed,omitempty"`                                 // workers under the pressure Squeezed (cluster/compaction); not announced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +390,13 @@ func (x *SpaceReport) GetFreeableBytes() uint64 {
 		return x.FreeableBytes
 	}
 	return 0
+}
+
+func (x *SpaceReport) GetSqueezed() []string {
+	if x != nil {
+		return x.Squeezed
+	}
+	return nil
 }
 
 type SpaceReport_Pin struct {
@@ -504,7 +512,7 @@ const file_messages_space_proto_rawDesc = "" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x18\n" +
 	"\avolumes\x18\x05 \x03(\x04R\avolumes\x12\x19\n" +
-	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\xf0\x03\n" +
+	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\x8c\x04\n" +
 	"\vSpaceReport\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\x01 \x01(\x04R\tdeadBytes\x12!\n" +
@@ -516,7 +524,8 @@ const file_messages_space_proto_rawDesc = "" +
 	"reclaiming\x12\x18\n" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x1c\n" +
 	"\tunpinning\x18\a \x01(\bR\tunpinning\x12%\n" +
-	"\x0efreeable_bytes\x18\b \x01(\x04R\rfreeableBytes\x1a\xb8\x01\n" +
+	"\x0efreeable_bytes\x18\b \x01(\x04R\rfreeableBytes\x12\x1a\n" +
+	"\bsqueezed\x18\t \x03(\tR\bsqueezed\x1a\xb8\x01\n" +
 	"\x03Pin\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.tiercel.v1.PinKindR\x04kind\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x0e\n" +

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -171,13 +172,13 @@ func (c *Catalog) evict(e entry, evict *messages.Evict) *messages.CommandResult 
 		needs[need.GetNode()] = need.GetBytes()
 	}
 	res, next := &messages.CommandResult{Version: e.index}, max(evict.GetAfter(), dueEvict)
-	for rows := 0; len(needs) > 0; rows++ {
+	for rows := 0; ; rows++ {
 		key, _ := c.seek(next)
 		_, owner, ok := parseDeadline(key, dueEvict)
 		if !ok {
 			break
 		}
-		if rows == expiryRowsPerEntry {
+		if rows == expiryRowsPerEntry || len(needs) == 0 {
 			res.Details = map[string]string{"next": key}
 			break
 		}
@@ -194,9 +195,14 @@ func (c *Catalog) evict(e entry, evict *messages.Evict) *messages.CommandResult 
 }
 
 // relieves reports whether a file has bytes on workers that need space, and subtracts them from their needs.
+// Bytes that a backup holds do not count: they would not be freed.
 func (c *Catalog) relieves(row *messages.FileRow, needs map[string]uint64) (some bool) {
 	for _, e := range c.Extents(row) {
-		for _, m := range c.volumes[e.Volume].row.Members {
+		v := c.volumes[e.Volume].row
+		if compaction.Pinned(c.cluster.Pins, v) {
+			continue
+		}
+		for _, m := range v.Members {
 			need, short := needs[m.Node]
 			if some = some || short; need > e.RecordBytes {
 				needs[m.Node] -= e.RecordBytes

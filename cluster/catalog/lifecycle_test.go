@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
+	"tiercel/cluster/settings"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
@@ -182,6 +183,18 @@ func TestEvict_TakesTheOldestFilesOfTier3UnderARuleOnTheDiskInNeed(t *testing.T)
 	events := r.c.Events(&messages.EventQuery{Limit: 2}).Events
 	assert.Equal(t, messages.EventRow_FILES_EVICTED, events[0].Kind)
 	assert.EqualValues(t, 20, events[0].Files.Bytes)
+}
+
+func TestEvict_SkipsFilesWhoseSpaceABackupWouldKeep(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(withSettings(settings.Defaults()))
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/", Evict: true}))
+	r.mustDo(r.putInto(3, "/held", 10))
+	r.mustDo(setPin(&messages.SetPin{Id: r.mustDo(setPin(&messages.SetPin{})).Id, Snapshot: r.index}))
+	r.pass(time.Second)
+	r.mustDo(r.putInto(r.mustDo(createVolume(model.TierRebuildable, "n-1")).Id, "/new", 10))
+	r.mustDo(evict(1000))
+	assert.Equal(t, []string{"/held=10"}, r.versions())
 }
 
 func TestLifecycle_MovesAFileOnlyWhileARuleAsksForItAndKeepsItsAge(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 )
 
 // unfinishedPinSeconds is how long the pin of a backup lasts while its snapshot makes no progress.
-const unfinishedPinSeconds = 120
+const unfinishedPinSeconds = 30
 
 // setPin makes, renews, completes or releases the pin of a backup. The result's id is 0 if backups get no pin.
 func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult {

@@ -21,7 +21,7 @@ const (
 	MaxSalvage = 16
 	// DefaultDeadShare is used until the cluster has settings; nothing is merged then.
 	DefaultDeadShare = 0.3
-	// ShortDeadShare caps the dead share setting for volumes on a disk that is short of space.
+	// ShortDeadShare caps the dead share setting for volumes on a disk that is Squeezed.
 	ShortDeadShare = 0.05
 )
 
@@ -34,7 +34,7 @@ type Choice struct {
 
 // Plan returns the volumes to retire now, the cheapest first, and the reasons why other due volumes cannot be emptied.
 // A zero dead share means never, and so does a zero size for merging. short reports whether the disk of a worker is
-// short of space.
+// Squeezed.
 func Plan(
 	rows []*messages.VolumeRow, settings *messages.Settings, short func(node string) bool,
 ) (choices []Choice, blockers []string) {
@@ -160,26 +160,6 @@ func (p *planner) wanted(row *messages.VolumeRow) float64 {
 
 func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {
 	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return short(m.Node) })
-}
-
-// An open volume is not sealed for fewer dead bytes than a thousandth of its disk, within these bounds.
-const (
-	minDeadBytes = 4 << 10
-	maxDeadBytes = 4 << 20
-)
-
-// SealToReclaim reports whether an open volume of length end is worth compacting, for which it must be sealed. disk is
-// the size of its largest disk, and short tells whether one of its disks is short of space.
-func SealToReclaim(row *messages.VolumeRow, end, disk uint64, settings *messages.Settings, short bool) bool {
-	dead, share := end-min(end, uint64(row.LiveBytes)), DeadShareOf(settings)
-	if row.State != messages.VolumeState_OPEN || dead < minDeadBytes {
-		return false
-	}
-	if short {
-		share = min(share, ShortDeadShare)
-	}
-	return short && row.LiveBytes == 0 ||
-		share > 0 && float64(dead) >= share*float64(end) && dead >= min(disk/1000, maxDeadBytes)
 }
 
 // take chooses a volume with content, unless it cannot be emptied or a limit is reached.

@@ -173,23 +173,25 @@ func TestSealToReclaim_WhatIsWorthCompacting(t *testing.T) {
 	const disk = 1 << 40
 	usual, never := &messages.Settings{CompactDeadShare: 0.3}, &messages.Settings{}
 	for _, c := range []struct {
-		what        string
-		state       messages.VolumeState
-		end, live   int64
-		settings    *messages.Settings
-		short, want bool
+		what      string
+		state     messages.VolumeState
+		end, live int64
+		settings  *messages.Settings
+		pressure  compaction.Pressure
+		want      bool
 	}{
-		{"a third of it is dead", open, 30 * mib, 20 * mib, usual, false, true},
-		{"a tenth of it is dead", open, 100 * mib, 90 * mib, usual, false, false},
-		{"a tenth of it is dead, and its disk is short", open, 100 * mib, 90 * mib, usual, true, true},
-		{"it is too little for a disk of this size", open, 3 * mib, 0, usual, false, false},
-		{"it is little, but all dead, and its disk is short", open, 3 * mib, 0, usual, true, true},
-		{"it has only its header", open, 64, 0, usual, true, false},
-		{"compaction is off", open, 100 * mib, 1, never, true, false},
-		{"compaction is off, and nothing must be moved", open, 100 * mib, 0, never, true, true},
-		{"it is sealed already", sealed, 100 * mib, 0, usual, true, false},
+		{"a third of it is dead", open, 30 * mib, 20 * mib, usual, compaction.Roomy, true},
+		{"a tenth of it is dead", open, 100 * mib, 90 * mib, usual, compaction.Roomy, false},
+		{"a tenth of it is dead, and nothing else helps", open, 100 * mib, 90 * mib, usual, compaction.Squeezed, true},
+		{"it is too little for a disk of this size", open, 3 * mib, 0, usual, compaction.Roomy, false},
+		{"it is little, but all dead, and nothing else helps", open, 3 * mib, 0, usual, compaction.Squeezed, true},
+		{"it would be sealed too often", open, 10 * mib, 0, usual, compaction.Short, false},
+		{"it has only its header", open, 64, 0, usual, compaction.Squeezed, false},
+		{"compaction is off", open, 100 * mib, 1, never, compaction.Squeezed, false},
+		{"compaction is off, and nothing must be moved", open, 100 * mib, 0, never, compaction.Squeezed, true},
+		{"it is sealed already", sealed, 100 * mib, 0, usual, compaction.Squeezed, false},
 	} {
-		got := compaction.SealToReclaim(volume(1, c.state, 0, c.live), uint64(c.end), disk, c.settings, c.short)
+		got := compaction.SealToReclaim(volume(1, c.state, 0, c.live), uint64(c.end), disk, c.settings, c.pressure)
 		assert.Equal(t, c.want, got, c.what)
 	}
 }

@@ -17,6 +17,8 @@ type Space struct {
 	Backups   []*messages.BackupPin
 	RunningMs uint64 // the expiry clock
 	Evictable bool   // a lifecycle rule allows to evict some files
+	// Squeezed has the workers whose disks stay short of space after ordinary compaction and eviction.
+	Squeezed map[string]bool
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Disks   map[string]*messages.CapacityReport // by worker
@@ -60,26 +62,29 @@ func deadBytes(row *messages.VolumeRow) uint64 {
 	return uint64(max(0, int64(max(row.SealedEnd, row.CommittedEnd))-row.LiveBytes))
 }
 
-// freeable reports whether a volume will be compacted if its disk is short of space and no pin holds it.
-func (s *Space) freeable(row *messages.VolumeRow) bool {
+// IsSqueezed reports whether a worker is in Squeezed.
+func (s *Space) IsSqueezed(node string) bool { return s.Squeezed[node] }
+
+// freeable reports whether a volume will be compacted under this pressure, unless a pin holds it.
+func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 	if row.State == messages.VolumeState_OPEN {
 		var disk uint64
 		for _, m := range row.Members {
 			disk = max(disk, s.Disks[m.Node].GetTotalBytes())
 		}
-		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, true)
+		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, pressure)
 	}
-	share := min(DeadShareOf(s.Settings), ShortDeadShare)
+	share := pressure.deadShare(s.Settings)
 	return row.LiveBytes == 0 || len(row.Lost) == 0 && !Damaged(row) &&
 		(row.State == messages.VolumeState_RETIRING || share > 0 && deadShare(row) >= share)
 }
 
-// Evictions returns how many bytes eviction should make dead on each worker, in the order of nodes. Dead bytes that
-// pins hold count as freed: to evict more files would not free them sooner.
-func (s *Space) Evictions(nodes []string) (needs []*messages.Evict_Need) {
-	freeing := make(map[string]uint64)
+// Needs returns the workers that stay short of space after ordinary compaction, in the order of nodes, and how many
+// bytes should be freed on each: by eviction if possible, else by compacting volumes with less dead content.
+func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
+	freeing, read := make(map[string]uint64), s.read()
 	for _, row := range s.Rows {
-		if s.freeable(row) {
+		if s.freeable(row, Short) && !read[row.Id] && !Pinned(s.Backups, row) {
 			for _, m := range row.Members {
 				freeing[m.Node] += deadBytes(row)
 			}
@@ -102,6 +107,7 @@ const soonMs = 20_000
 // Report sums up the dead space, and the pins that hold some of it.
 func (s *Space) Report() *messages.SpaceReport {
 	r, read := &messages.SpaceReport{}, s.read()
+	r.Squeezed = slices.Sorted(maps.Keys(s.Squeezed))
 	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_BACKUP; kind++ {
 		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
 	}
@@ -124,12 +130,12 @@ func (s *Space) Report() *messages.SpaceReport {
 				r.FreeableBytes += uint64(row.LiveBytes) * uint64(len(row.Members))
 			}
 		}
-		wanted := s.freeable(row) && onShortDisk(row, s.Short)
+		wanted := s.freeable(row, Squeezed) && onShortDisk(row, s.Short)
 		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {
 			r.PinnedBytes += dead[row.Id]
 			r.Unpinning = r.Unpinning || wanted && !Pinned(lasting, row)
 		} else {
-			r.Reclaiming = r.Reclaiming || wanted
+			r.Reclaiming = r.Reclaiming || wanted && (s.freeable(row, Short) || onShortDisk(row, s.IsSqueezed))
 		}
 	}
 	for _, b := range s.Backups {

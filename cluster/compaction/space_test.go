@@ -31,15 +31,15 @@ func spaceOf(usedMiB uint64, liveMiB ...int64) *compaction.Space {
 
 var dayLongBackup = []*messages.BackupPin{{Id: 5, Snapshot: 6, ExpiresAtMs: 86_400_000}}
 
-func TestEvictions_CountOnlyTheDeadBytesThatWillBeFreed(t *testing.T) {
+func TestNeeds_CountOnlyTheDeadBytesThatWillBeFreed(t *testing.T) {
 	nodes := []string{"a"}
-	assert.Empty(t, spaceOf(800, 100).Evictions(nodes), "the disk is not short")
-	assert.Len(t, spaceOf(880, 100).Evictions(nodes), 1)
-	assert.Empty(t, spaceOf(880, 80).Evictions(nodes), "compaction frees enough")
-	assert.Len(t, spaceOf(880, 96, 96, 96, 96, 96).Evictions(nodes), 1, "these volumes are not compacted")
-	s := spaceOf(880, 80)
+	assert.Empty(t, spaceOf(800, 100).Needs(nodes), "the disk is not short")
+	assert.Len(t, spaceOf(880, 100).Needs(nodes), 1)
+	assert.Empty(t, spaceOf(880, 50).Needs(nodes), "compaction frees enough")
+	assert.Len(t, spaceOf(880, 80, 80, 80, 80, 80).Needs(nodes), 1, "these volumes are not compacted")
+	s := spaceOf(880, 50)
 	s.Backups = dayLongBackup
-	assert.Empty(t, s.Evictions(nodes), "a backup would keep the evicted files, too")
+	assert.Len(t, s.Needs(nodes), 1, "a backup keeps the dead bytes")
 }
 
 func TestMovable_LeavesABackupsVolumesAloneOnlyIfSpaceIsShort(t *testing.T) {

@@ -41,10 +41,14 @@ func Shortfall(r *messages.CapacityReport, fullShare float64, freeing uint64) ui
 		return 0
 	}
 	space := usable(r, Room(r, fullShare, model.TierCritical))
-	missing := max(int64(RoomForVolume(r.TotalBytes)), space/100) - Room(r, fullShare, model.TierRebuildable) -
-		int64(freeing)
+	least := max(2*int64(RoomForVolume(r.TotalBytes)), space/100) // more than Worker.Crowded needs
+	missing := least - Room(r, fullShare, model.TierRebuildable) - int64(freeing)
 	if missing <= 0 {
 		return 0
 	}
 	return uint64(missing + space/20)
 }
+
+// Plenty returns the room that a disk must have for volumes to give up a copy on a fuller one. With less, they would
+// move to and fro while all disks are about equally full.
+func Plenty(total uint64) uint64 { return 4 * RoomForVolume(total) }

@@ -42,8 +42,8 @@ func TestCompactionRoom_IsLeftWhileAnyByteIs(t *testing.T) {
 }
 
 func TestShortfall_BeginsBeforeTier3IsRejectedAndCountsWhatIsBeingFreed(t *testing.T) {
-	assert.Zero(t, placement.Shortfall(diskWith(7700, 0), 0.9, 0))
-	assert.InDelta(t, 212+450, placement.Shortfall(diskWith(8000, 0), 0.9, 0), 2)
-	assert.Zero(t, placement.Shortfall(diskWith(8000, 0), 0.9, 300))
+	assert.Zero(t, placement.Shortfall(diskWith(7400, 0), 0.9, 0))
+	assert.InDelta(t, 524+450, placement.Shortfall(diskWith(8000, 0), 0.9, 0), 2)
+	assert.Zero(t, placement.Shortfall(diskWith(8000, 0), 0.9, 600))
 	assert.Zero(t, placement.Shortfall(nil, 0.9, 0), "the worker has not reported")
 }

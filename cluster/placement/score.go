@@ -33,8 +33,8 @@ type Worker struct {
 	Free, Total uint64 // bytes of the disk
 	// Low means that there is no room for another volume, and open volumes should move.
 	Low bool
-	// Crowded has the tiers whose space class has no room for another volume.
-	Crowded [len(model.Tiers) + 1]bool
+	// Crowded has the tiers whose space class has no room for another volume, and Tight those with less than Plenty.
+	Crowded, Tight [len(model.Tiers) + 1]bool
 	// CompactionRoom is what compaction may write, which includes a part of the reserve.
 	CompactionRoom uint64
 	DiskType       string // nvme, ssd, hdd; empty: not known

@@ -48,7 +48,8 @@ func WorkerOf(node string, row *messages.WorkerRow, s *Space, cluster *messages.
 	w.Low = r.WritableBytes < RoomForVolume(r.TotalBytes)
 	w.CompactionRoom = CompactionRoom(r)
 	for _, t := range model.Tiers {
-		w.Crowded[t] = Room(r, cluster.GetSettings().GetFullUsedShare(), t) < int64(RoomForVolume(r.TotalBytes))
+		room := Room(r, cluster.GetSettings().GetFullUsedShare(), t)
+		w.Crowded[t], w.Tight[t] = room < int64(RoomForVolume(r.TotalBytes)), room < int64(Plenty(r.TotalBytes))
 	}
 	if r.IoLoadKnown {
 		w.IOLoad = r.IoLoad

@@ -54,7 +54,7 @@ func (p *planner) within(t model.Tier, w placement.Worker) placement.Worker {
 // reason, when there are too few for the tier.
 func (p *planner) best(t model.Tier) (members []string, judged []placement.Evaluation, why string) {
 	members, judged = p.pick(t, "", true)
-	for len(members) < p.minCopies(t) && p.reach[t] < intoReserve {
+	for p.reach[t] < intoReserve && !p.enough(t, members) {
 		p.reach[t]++
 		members, judged = p.pick(t, "", true)
 	}
@@ -64,6 +64,26 @@ func (p *planner) best(t model.Tier) (members []string, judged []placement.Evalu
 				len(members), p.present, t.Name(), least, placement.Refusals(judged))
 	}
 	return members, judged, ""
+}
+
+// enough reports whether a tier can do with these members, so that it need not reach for fuller disks. It does with
+// fewer copies than it could have there only if the members have plenty of room.
+func (p *planner) enough(t model.Tier, members []string) bool {
+	if len(members) < p.minCopies(t) {
+		return false
+	}
+	reach := p.reach[t]
+	tight := slices.ContainsFunc(members, func(node string) bool {
+		w := p.byNode[node]
+		return reach == withinClass && w.Tight[t] || w.Writable < placement.Plenty(w.Total)
+	})
+	if !tight || len(members) >= p.wanted(t) {
+		return true
+	}
+	p.reach[t] = intoReserve
+	most, _ := p.pick(t, "", true)
+	p.reach[t] = reach
+	return len(members) >= len(most)
 }
 
 // outOfOrder reports whether a worker or its disk has failed, so that its open volumes must go on elsewhere.

@@ -65,3 +65,14 @@ func TestPlan_ATierLeavesADiskThatIsTooFullForItsClass(t *testing.T) {
 	assert.NotContains(t, c.on(model.TierRebuildable), "a")
 	assert.Contains(t, c.on(model.TierCritical)[0], "a")
 }
+
+func TestPlan_GivesUpACopyOnAFullDiskOnlyIfTheOthersHavePlentyOfRoom(t *testing.T) {
+	for tight, copies := range map[bool]int{true: 3, false: 2} {
+		c := newCluster("a ssd", "b ssd", "c ssd")
+		c.converge(t)
+		c.change("a", func(w *volumes.Worker) { w.Crowded[model.TierCritical] = true })
+		c.change("b", func(w *volumes.Worker) { w.Tight[model.TierCritical] = tight })
+		c.converge(t)
+		assert.Len(t, strings.Fields(c.on(model.TierCritical)[0]), copies)
+	}
+}

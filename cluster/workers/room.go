@@ -69,12 +69,12 @@ func (v *View) AllFailing() (how string) {
 	return how
 }
 
-// OthersHaveRoom reports whether enough workers have room for another volume of a tier.
+// OthersHaveRoom reports whether enough workers have so much room that the volumes of a tier will move there.
 func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
 	n := 0
 	for _, s := range v.Space {
 		if r := s.Report; s.Present(now) && placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t) >=
-			int64(s.Granted+placement.RoomForVolume(r.TotalBytes)) {
+			int64(s.Granted+placement.Plenty(r.TotalBytes)) {
 			n++
 		}
 	}

@@ -151,10 +151,20 @@ func (a *Archive) onDue(ctx *runtime.Context) {
 	}
 }
 
+// wantedTimeout is the timeout of a step of the journal while a volume waits for it to be dropped.
+const wantedTimeout = 3 * time.Second
+
 // onWanted starts the next task at once, because the coordinator waits until the journal covers an index.
 func (a *Archive) onWanted(ctx *runtime.Context, m *messages.JournalCovers) {
-	if a.cfg.Every > 0 && a.task == nil && a.listed && a.covers < m.Index {
+	switch t := a.task; {
+	case a.cfg.Every <= 0 || a.covers >= m.Index:
+	case t != nil && t.write != nil && ctx.Now().Sub(t.since) > wantedTimeout:
+		a.fail(ctx, t, "it got no answer in time") // its volume may have been sealed
+	case t != nil:
+	case a.listed:
 		a.next(ctx)
+	case a.failure != "":
+		a.list(ctx, "")
 	}
 }
 

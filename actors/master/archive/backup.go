@@ -60,8 +60,13 @@ func (a *Archive) setPin(
 // onPinned continues a backup whose pin was made, or that gets none: before cluster version 5, or by a setting.
 func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.CommitOutcome) {
 	switch {
-	case o.Dropped || b.index != 0 || !slices.Contains(a.backups, b):
-		return // the sweep tries again, and a pin that is not completed expires soon
+	case o.Dropped:
+		return // the sweep tries again
+	case b.index != 0 || !slices.Contains(a.backups, b): // a repeated command has made another pin
+		if id := o.Result.GetId(); id != 0 {
+			a.setPin(ctx, &messages.SetPin{Id: id, Release: true}, func(*runtime.Context, *messages.CommitOutcome) {})
+		}
+		return
 	case o.Index == 0: // refused before the log
 		b.unpinned = true
 	case o.Result.GetCode() != "":

@@ -48,12 +48,7 @@ type Compactor struct {
 	loggedUnreadable map[uint64]bool // versions of the unreadable files already logged
 	space            rules.Space     // as of the newest rows
 	readers          readers
-	eviction         struct {
-		index  uint64    // of the last command
-		after  string    // where the next one continues
-		rest   time.Time // earliest start of the next one
-		futile bool      // the last one found nothing
-	}
+	eviction         eviction
 }
 
 // Intervals of the compactor.
@@ -153,14 +148,19 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	c.askReaders(ctx, s.Volumes)
 	c.space.Rows, c.space.Settings, c.space.Backups = s.Volumes, c.cluster.GetSettings(), c.cluster.GetPins()
 	c.space.Readers, c.space.RunningMs, c.space.Evictable = c.readerPins(), s.Expiry.GetRunningMs(), s.Evictable
+	needs := c.space.Needs(c.nodes)
+	evicting := s.Evictable && c.evict(ctx, needs)
+	c.space.Squeezed = make(map[string]bool)
+	for _, need := range needs {
+		if !evicting {
+			c.space.Squeezed[need.Node] = true
+		}
+	}
 	c.planVolumes(ctx)
 	c.dropUnpinned(ctx)
 	report := c.space.Report()
 	report.Applied = s.Applied
-	if s.Evictable && c.evict(ctx, c.space.Evictions(c.nodes)) {
-		report.Reclaiming = true
-	}
-	report.Reclaiming = report.Reclaiming && c.job.GetState() != messages.JobState_PAUSED
+	report.Reclaiming = (report.Reclaiming || evicting) && c.job.GetState() != messages.JobState_PAUSED
 	ctx.Send(ctx.Runtime().Local(c.cfg.CoordinatorPath), report)
 }
 
@@ -185,7 +185,7 @@ func (c *Compactor) planVolumes(ctx *runtime.Context) {
 		return
 	}
 	if !c.cluster.GetBrake().GetEngaged() {
-		choices, _ := rules.Plan(rows, c.cluster.GetSettings(), c.isShort)
+		choices, _ := rules.Plan(rows, c.cluster.GetSettings(), c.space.IsSqueezed)
 		for _, choice := range choices {
 			c.retire(ctx, choice)
 		}

@@ -117,7 +117,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 	case *messages.CapacityReport:
 		c.onCapacity(ctx, m)
 	case *messages.SpaceReport:
-		c.space = m
+		c.onSpace(m)
 	case *messages.WrongClocks:
 		c.wrongClocks = m.Warnings
 	case *messages.LookupReply:

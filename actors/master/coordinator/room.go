@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
@@ -117,4 +119,10 @@ func (c *Coordinator) take(tier model.Tier, volume, bytes uint64) {
 			s.Granted += bytes
 		}
 	}
+}
+
+// onSpace takes the compactor's report.
+func (c *Coordinator) onSpace(m *messages.SpaceReport) {
+	c.volumes.Squeezed, c.space = m.Squeezed, proto.CloneOf(m)
+	c.space.Squeezed = nil
 }

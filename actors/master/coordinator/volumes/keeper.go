@@ -40,6 +40,9 @@ type Host interface {
 // Keeper creates, opens, reopens and seals volumes.
 type Keeper struct {
 	*workers.View
+	// Squeezed has the workers that the compactor has found under that pressure (compaction.Squeezed).
+	Squeezed []string
+
 	cfg  Config
 	host Host
 

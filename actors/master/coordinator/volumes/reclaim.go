@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -17,25 +18,32 @@ const reclaimAfter = 20 * time.Second
 // reclaim seals open volumes with much dead content, so that the compactor can free it. before is the previous round:
 // what was appended since then is not dead, but on its way into the log.
 func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
-	dueSince := make(map[uint64]time.Time)
+	dueSince, sealing := make(map[uint64]time.Time), make(map[uint32]bool)
 	for _, row := range r.rows {
-		end, disk, short := row.CommittedEnd, uint64(0), false
+		end, disk, pressure := row.CommittedEnd, uint64(0), compaction.Roomy
 		for _, m := range row.Members {
 			if before != nil {
 				end = max(end, before.reports[m.Node][row.Id].GetEnd())
 			}
 			if s := k.Space[m.Node]; s != nil {
 				disk = max(disk, s.Report.TotalBytes)
-				short = short || placement.Shortfall(s.Report, k.Cluster.GetSettings().GetFullUsedShare(), 0) > 0
+				if placement.Shortfall(s.Report, k.Cluster.GetSettings().GetFullUsedShare(), 0) > 0 {
+					pressure = max(pressure, compaction.Short)
+				}
+			}
+			if slices.Contains(k.Squeezed, m.Node) {
+				pressure = compaction.Squeezed
 			}
 		}
-		if !compaction.SealToReclaim(row, end, disk, k.Cluster.GetSettings(), short) {
+		if !compaction.SealToReclaim(row, end, disk, k.Cluster.GetSettings(), pressure) {
 			continue
 		}
 		if dueSince[row.Id] = k.dueSince[row.Id]; dueSince[row.Id].IsZero() {
 			dueSince[row.Id] = ctx.Now()
 		}
-		if short || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter {
+		// One volume of a tier at a time, so that another one takes its writes.
+		if (pressure > compaction.Roomy || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter) && !sealing[row.Tier] {
+			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "much of its content was deleted")
 		}
 	}

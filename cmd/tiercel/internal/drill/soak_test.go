@@ -168,7 +168,7 @@ func (s *soak) churn(prefix string, files, size int) map[string]soakFile {
 			last[path] = f
 			s.written.Add(int64(f.size))
 		case status != http.StatusInsufficientStorage || prefix != "/vectors/":
-			s.t.Errorf("%s %s: %d %s %v", method, path, status, answer, err)
+			s.t.Errorf("%s %s: %d %s %v\n%s", method, path, status, answer, err, s.c.Logs(15))
 		}
 	}
 	return last
