@@ -184,6 +184,7 @@ func (t *tree) children() []node.Child {
 				OwnerPath: nodePath, CoordinatorPath: CoordinatorPath, OpenWAL: data.openWAL,
 				ReadIndex: data.Lookups.SetReadIndex,
 				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
+				MarkLog: data.Dir.MarkLog,
 			})
 		}},
 		{Name: "worker", Producer: func() runtime.Actor {

@@ -5347,6 +5347,7 @@ type SettleVolume struct {
 	Job             uint64                 `protobuf:"varint,9,opt,name=job,proto3" json:"job,omitempty"`
 	Replace         bool                   `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`
 	GenerationStart uint64                 `protobuf:"varint,11,opt,name=generation_start,json=generationStart,proto3" json:"generation_start,omitempty"` // a copy of the generation before holds the bytes up to there
+	KeepTailBelow   uint64                 `protobuf:"varint,120,opt,name=keep_tail_below,json=keepTailBelow,proto3" json:"keep_tail_below,omitempty"`    // a longer copy with a lower replica generation is not trimmed: the order fails
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5454,6 +5455,13 @@ func (x *SettleVolume) GetReplace() bool {
 func (x *SettleVolume) GetGenerationStart() uint64 {
 	if x != nil {
 		return x.GenerationStart
+	}
+	return 0
+}
+
+func (x *SettleVolume) GetKeepTailBelow() uint64 {
+	if x != nil {
+		return x.KeepTailBelow
 	}
 	return 0
 }
@@ -5727,6 +5735,167 @@ func (x *ReadVolumeReply) GetError() *Error {
 	return nil
 }
 
+// Repair -> worker, after a recovery: lists the records of tenants in a byte range, which begins at a record.
+type ScanVolume struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	From          uint64                 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
+	Below         uint64                 `protobuf:"varint,4,opt,name=below,proto3" json:"below,omitempty"`
+	SkipDamaged   bool                   `protobuf:"varint,5,opt,name=skip_damaged,json=skipDamaged,proto3" json:"skip_damaged,omitempty"` // there is no intact copy, so unreadable records are skipped
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScanVolume) Reset() {
+	*x = ScanVolume{}
+	mi := &file_messages_actors_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScanVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScanVolume) ProtoMessage() {}
+
+func (x *ScanVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
+func (*ScanVolume) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *ScanVolume) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ScanVolume) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *ScanVolume) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *ScanVolume) GetBelow() uint64 {
+	if x != nil {
+		return x.Below
+	}
+	return 0
+}
+
+func (x *ScanVolume) GetSkipDamaged() bool {
+	if x != nil {
+		return x.SkipDamaged
+	}
+	return false
+}
+
+type ScanVolumeReply struct {
+	state         protoimpl.MessageState    `protogen:"open.v1"`
+	Header        *Header                   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                    `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Volume        uint64                    `protobuf:"varint,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	Records       []*ScanVolumeReply_Record `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`
+	Below         uint64                    `protobuf:"varint,5,opt,name=below,proto3" json:"below,omitempty"`     // end of this page
+	Skipped       uint32                    `protobuf:"varint,6,opt,name=skipped,proto3" json:"skipped,omitempty"` // unreadable records
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScanVolumeReply) Reset() {
+	*x = ScanVolumeReply{}
+	mi := &file_messages_actors_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScanVolumeReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScanVolumeReply) ProtoMessage() {}
+
+func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
+func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *ScanVolumeReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ScanVolumeReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *ScanVolumeReply) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *ScanVolumeReply) GetRecords() []*ScanVolumeReply_Record {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *ScanVolumeReply) GetBelow() uint64 {
+	if x != nil {
+		return x.Below
+	}
+	return 0
+}
+
+func (x *ScanVolumeReply) GetSkipped() uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
 // Worker -> repair, on the master's node: requests bandwidth for a job. The answer comes when the cluster's limit and
 // the job's allow it; a paused or cancelled job is refused.
 type AskBandwidth struct {
@@ -5741,7 +5910,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +5922,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +5935,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -5810,7 +5979,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +5991,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +6004,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -5888,7 +6057,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5900,7 +6069,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5913,7 +6082,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -5964,7 +6133,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5976,7 +6145,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5989,7 +6158,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -6041,7 +6210,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6053,7 +6222,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6066,7 +6235,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -6117,7 +6286,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6129,7 +6298,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6142,7 +6311,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -6184,7 +6353,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6196,7 +6365,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6209,7 +6378,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -6241,7 +6410,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6253,7 +6422,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6266,7 +6435,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -6317,7 +6486,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6329,7 +6498,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6342,7 +6511,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -6394,7 +6563,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +6575,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +6588,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -6467,7 +6636,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6479,7 +6648,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6492,7 +6661,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -6568,7 +6737,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6580,7 +6749,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6593,7 +6762,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -6618,7 +6787,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6630,7 +6799,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6643,7 +6812,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -6693,7 +6862,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6705,7 +6874,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6718,7 +6887,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -6765,7 +6934,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6777,7 +6946,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6790,7 +6959,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -6862,7 +7031,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6874,7 +7043,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6887,7 +7056,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -6990,7 +7159,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7002,7 +7171,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7015,7 +7184,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -7133,7 +7302,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7145,7 +7314,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7158,7 +7327,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -7180,7 +7349,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7192,7 +7361,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7205,7 +7374,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -7247,7 +7416,7 @@ type AskFounding struct {
 
 func (x *AskFounding) Reset() {
 	*x = AskFounding{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7259,7 +7428,7 @@ func (x *AskFounding) String() string {
 func (*AskFounding) ProtoMessage() {}
 
 func (x *AskFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7272,7 +7441,7 @@ func (x *AskFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
 func (*AskFounding) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AskFounding) GetHeader() *Header {
@@ -7304,7 +7473,7 @@ type AskFoundingReply struct {
 
 func (x *AskFoundingReply) Reset() {
 	*x = AskFoundingReply{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7316,7 +7485,7 @@ func (x *AskFoundingReply) String() string {
 func (*AskFoundingReply) ProtoMessage() {}
 
 func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7329,7 +7498,7 @@ func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
 func (*AskFoundingReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AskFoundingReply) GetHeader() *Header {
@@ -7392,7 +7561,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7404,7 +7573,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7417,7 +7586,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -7436,7 +7605,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7448,7 +7617,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7461,7 +7630,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 type Heartbeat struct {
@@ -7484,7 +7653,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7496,7 +7665,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7509,7 +7678,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -7608,7 +7777,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7620,7 +7789,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7633,7 +7802,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -7667,7 +7836,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7679,7 +7848,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7692,7 +7861,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -7727,7 +7896,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7739,7 +7908,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7752,7 +7921,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -7840,7 +8009,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7852,7 +8021,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7865,7 +8034,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Candidate) GetNode() string {
@@ -7922,7 +8091,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7934,7 +8103,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7947,7 +8116,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -7981,7 +8150,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8162,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8175,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -8027,7 +8196,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8208,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8221,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -8081,7 +8250,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8093,7 +8262,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8106,7 +8275,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -8158,7 +8327,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8170,7 +8339,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8183,7 +8352,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -8286,7 +8455,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8298,7 +8467,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8311,7 +8480,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -8338,7 +8507,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8350,7 +8519,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8363,7 +8532,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -8439,7 +8608,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8451,7 +8620,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8464,7 +8633,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -8495,7 +8664,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8507,7 +8676,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8520,7 +8689,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -8576,7 +8745,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8588,7 +8757,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8601,7 +8770,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -8635,7 +8804,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8647,7 +8816,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8660,7 +8829,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -8686,7 +8855,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8698,7 +8867,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8711,7 +8880,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -8731,7 +8900,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8743,7 +8912,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8756,7 +8925,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -8785,7 +8954,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8797,7 +8966,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8810,7 +8979,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -8851,7 +9020,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8863,7 +9032,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8876,7 +9045,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -8955,7 +9124,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8967,7 +9136,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8980,7 +9149,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -9031,7 +9200,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9043,7 +9212,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9056,7 +9225,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -9098,7 +9267,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9110,7 +9279,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9123,7 +9292,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -9151,7 +9320,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9163,7 +9332,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9176,7 +9345,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -9211,7 +9380,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9223,7 +9392,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9236,7 +9405,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -9272,7 +9441,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9284,7 +9453,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9297,7 +9466,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -9339,7 +9508,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9351,7 +9520,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9364,7 +9533,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -9397,7 +9566,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9409,7 +9578,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9422,7 +9591,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -9444,7 +9613,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9456,7 +9625,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9469,7 +9638,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -9518,7 +9687,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9530,7 +9699,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9543,7 +9712,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -9629,7 +9798,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9641,7 +9810,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9654,7 +9823,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -9705,7 +9874,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9717,7 +9886,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9730,7 +9899,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -9835,7 +10004,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9847,7 +10016,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9860,7 +10029,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -9946,7 +10115,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9958,7 +10127,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9971,7 +10140,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -10014,7 +10183,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10026,7 +10195,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10039,7 +10208,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -10083,7 +10252,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10095,7 +10264,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10108,7 +10277,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -10158,7 +10327,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10170,7 +10339,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10183,7 +10352,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -10226,7 +10395,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10238,7 +10407,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10251,7 +10420,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -10297,7 +10466,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10309,7 +10478,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10322,7 +10491,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -10386,7 +10555,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10398,7 +10567,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10411,7 +10580,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -10453,7 +10622,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10465,7 +10634,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10478,7 +10647,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -10511,7 +10680,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10523,7 +10692,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10536,7 +10705,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -10560,7 +10729,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10572,7 +10741,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10585,7 +10754,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -10644,7 +10813,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10656,7 +10825,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10669,7 +10838,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -10718,7 +10887,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10730,7 +10899,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10743,7 +10912,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -10770,7 +10939,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10782,7 +10951,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10795,7 +10964,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -10827,7 +10996,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10839,7 +11008,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10852,7 +11021,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -10902,7 +11071,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10914,7 +11083,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10927,7 +11096,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -10974,7 +11143,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10986,7 +11155,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10999,7 +11168,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -11070,7 +11239,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11082,7 +11251,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11095,7 +11264,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -11137,7 +11306,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11149,7 +11318,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11162,7 +11331,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -11200,7 +11369,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +11381,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +11394,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -11275,7 +11444,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11287,7 +11456,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11300,7 +11469,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -11341,7 +11510,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11353,7 +11522,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11366,7 +11535,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -11395,7 +11564,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11407,7 +11576,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11420,7 +11589,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -11460,7 +11629,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11472,7 +11641,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11485,7 +11654,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -11554,7 +11723,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11566,7 +11735,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11579,7 +11748,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -11608,7 +11777,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11620,7 +11789,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11633,7 +11802,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -11673,7 +11842,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11685,7 +11854,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11698,7 +11867,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -11720,7 +11889,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11732,7 +11901,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11745,7 +11914,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -11786,7 +11955,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11798,7 +11967,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11811,7 +11980,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -11841,7 +12010,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11853,7 +12022,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11866,7 +12035,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -11913,7 +12082,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11925,7 +12094,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11938,7 +12107,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -11959,7 +12128,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11971,7 +12140,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11984,7 +12153,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -12022,7 +12191,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12034,7 +12203,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12047,7 +12216,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -12087,7 +12256,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12099,7 +12268,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12112,7 +12281,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -12130,7 +12299,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12142,7 +12311,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12155,7 +12324,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 // Log -> catalog: finish the snapshot under way without pauses.
@@ -12167,7 +12336,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12179,7 +12348,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12192,7 +12361,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the snapshot under way has made progress.
@@ -12204,7 +12373,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12216,7 +12385,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12229,7 +12398,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -12246,7 +12415,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12258,7 +12427,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12271,7 +12440,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -12324,7 +12493,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12336,7 +12505,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12349,7 +12518,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -12416,7 +12585,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12428,7 +12597,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12441,7 +12610,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -12583,7 +12752,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12595,7 +12764,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12608,7 +12777,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -12652,7 +12821,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12664,7 +12833,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12677,7 +12846,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -12714,7 +12883,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12726,7 +12895,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12739,7 +12908,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -12782,7 +12951,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12794,7 +12963,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12807,7 +12976,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -12846,7 +13015,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12858,7 +13027,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12871,7 +13040,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -12937,7 +13106,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12949,7 +13118,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12962,7 +13131,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -13004,7 +13173,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13016,7 +13185,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13029,7 +13198,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -13065,7 +13234,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13077,7 +13246,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13090,7 +13259,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -13128,7 +13297,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13140,7 +13309,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13153,7 +13322,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -13201,7 +13370,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13213,7 +13382,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13226,7 +13395,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -13252,7 +13421,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13264,7 +13433,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13277,7 +13446,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -13304,7 +13473,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13316,7 +13485,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13329,7 +13498,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -13409,7 +13578,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13421,7 +13590,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13434,7 +13603,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -13489,7 +13658,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13501,7 +13670,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13514,7 +13683,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -13541,7 +13710,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13553,7 +13722,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13566,7 +13735,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -13594,7 +13763,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13606,7 +13775,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13619,7 +13788,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -13665,7 +13834,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13677,7 +13846,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13690,7 +13859,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -13880,7 +14049,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13892,7 +14061,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13905,7 +14074,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -13951,7 +14120,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13963,7 +14132,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13976,7 +14145,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -14169,7 +14338,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14181,7 +14350,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14194,7 +14363,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -14237,7 +14406,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14249,7 +14418,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14262,7 +14431,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -14310,7 +14479,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14322,7 +14491,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14335,7 +14504,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -14400,7 +14569,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14412,7 +14581,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14425,7 +14594,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -14460,7 +14629,7 @@ type UpdatePin struct {
 
 func (x *UpdatePin) Reset() {
 	*x = UpdatePin{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14472,7 +14641,7 @@ func (x *UpdatePin) String() string {
 func (*UpdatePin) ProtoMessage() {}
 
 func (x *UpdatePin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14485,7 +14654,7 @@ func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
 func (*UpdatePin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *UpdatePin) GetHeader() *Header {
@@ -14514,7 +14683,7 @@ type ListPins struct {
 
 func (x *ListPins) Reset() {
 	*x = ListPins{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14526,7 +14695,7 @@ func (x *ListPins) String() string {
 func (*ListPins) ProtoMessage() {}
 
 func (x *ListPins) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14539,7 +14708,7 @@ func (x *ListPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
 func (*ListPins) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ListPins) GetHeader() *Header {
@@ -14574,7 +14743,7 @@ type ListPinsReply struct {
 
 func (x *ListPinsReply) Reset() {
 	*x = ListPinsReply{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14586,7 +14755,7 @@ func (x *ListPinsReply) String() string {
 func (*ListPinsReply) ProtoMessage() {}
 
 func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14599,7 +14768,7 @@ func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
 func (*ListPinsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ListPinsReply) GetHeader() *Header {
@@ -14636,7 +14805,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14648,7 +14817,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14661,7 +14830,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -14715,7 +14884,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14727,7 +14896,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14740,7 +14909,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -14792,7 +14961,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14804,7 +14973,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14817,7 +14986,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -14877,7 +15046,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14889,7 +15058,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14902,7 +15071,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{191}
+	return file_messages_actors_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -14970,7 +15139,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14982,7 +15151,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14995,7 +15164,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{192}
+	return file_messages_actors_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -15060,7 +15229,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15072,7 +15241,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15085,7 +15254,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{193}
+	return file_messages_actors_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -15135,7 +15304,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15147,7 +15316,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15160,7 +15329,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{194}
+	return file_messages_actors_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -15195,7 +15364,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15207,7 +15376,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15220,7 +15389,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{195}
+	return file_messages_actors_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15242,6 +15411,82 @@ func (x *InstallLicenseReply) GetKept() bool {
 		return x.Kept
 	}
 	return false
+}
+
+type ScanVolumeReply_Record struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Part          uint32                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`
+	Crc32C        uint32                 `protobuf:"fixed32,4,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
+	Extent        *Extent                `protobuf:"bytes,5,opt,name=extent,proto3" json:"extent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScanVolumeReply_Record) Reset() {
+	*x = ScanVolumeReply_Record{}
+	mi := &file_messages_actors_proto_msgTypes[199]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScanVolumeReply_Record) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScanVolumeReply_Record) ProtoMessage() {}
+
+func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[199]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
+func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{68, 0}
+}
+
+func (x *ScanVolumeReply_Record) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ScanVolumeReply_Record) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ScanVolumeReply_Record) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *ScanVolumeReply_Record) GetCrc32C() uint32 {
+	if x != nil {
+		return x.Crc32C
+	}
+	return 0
+}
+
+func (x *ScanVolumeReply_Record) GetExtent() *Extent {
+	if x != nil {
+		return x.Extent
+	}
+	return nil
 }
 
 var File_messages_actors_proto protoreflect.FileDescriptor
@@ -15748,7 +15993,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04node\x18\a \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\b \x01(\x04R\n" +
-	"replicaGen\"\xcf\x02\n" +
+	"replicaGen\"\xf7\x02\n" +
 	"\fSettleVolume\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x12\n" +
@@ -15765,7 +16010,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x03job\x18\t \x01(\x04R\x03job\x12\x18\n" +
 	"\areplace\x18\n" +
 	" \x01(\bR\areplace\x12)\n" +
-	"\x10generation_start\x18\v \x01(\x04R\x0fgenerationStart\"\x97\x02\n" +
+	"\x10generation_start\x18\v \x01(\x04R\x0fgenerationStart\x12&\n" +
+	"\x0fkeep_tail_below\x18x \x01(\x04R\rkeepTailBelow\"\x97\x02\n" +
 	"\x11SettleVolumeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -15794,7 +16040,27 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x1c\n" +
 	"\twatermark\x18\x05 \x01(\x04R\twatermark\x12'\n" +
-	"\x05error\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"z\n" +
+	"\x05error\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\x9d\x01\n" +
+	"\n" +
+	"ScanVolume\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x14\n" +
+	"\x05below\x18\x04 \x01(\x04R\x05below\x12!\n" +
+	"\fskip_damaged\x18\x05 \x01(\bR\vskipDamaged\"\xfb\x02\n" +
+	"\x0fScanVolumeReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
+	"\x06volume\x18\x03 \x01(\x04R\x06volume\x12<\n" +
+	"\arecords\x18\x04 \x03(\v2\".tiercel.v1.ScanVolumeReply.RecordR\arecords\x12\x14\n" +
+	"\x05below\x18\x05 \x01(\x04R\x05below\x12\x18\n" +
+	"\askipped\x18\x06 \x01(\rR\askipped\x1a\x8c\x01\n" +
+	"\x06Record\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
+	"\x04part\x18\x03 \x01(\rR\x04part\x12\x16\n" +
+	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12*\n" +
+	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\"z\n" +
 	"\fAskBandwidth\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +
@@ -16626,7 +16892,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 201)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -16697,284 +16963,287 @@ var file_messages_actors_proto_goTypes = []any{
 	(*SettleVolumeReply)(nil),        // 66: tiercel.v1.SettleVolumeReply
 	(*ReadVolume)(nil),               // 67: tiercel.v1.ReadVolume
 	(*ReadVolumeReply)(nil),          // 68: tiercel.v1.ReadVolumeReply
-	(*AskBandwidth)(nil),             // 69: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 70: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 71: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 72: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 73: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 74: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 75: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 76: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 77: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 78: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 79: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 80: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 81: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 82: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 83: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 84: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 85: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 86: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 87: tiercel.v1.IAmHere
-	(*AskFounding)(nil),              // 88: tiercel.v1.AskFounding
-	(*AskFoundingReply)(nil),         // 89: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),          // 90: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 91: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 92: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 93: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 94: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 95: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 96: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 97: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 98: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 99: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 100: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 101: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 102: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 103: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 104: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 105: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 106: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 107: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 108: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 109: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 110: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 111: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 112: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 113: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 114: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 115: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 116: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 117: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 118: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 119: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 120: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 121: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 122: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 123: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 124: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 125: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 126: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 127: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 128: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 129: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 130: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 131: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 132: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 133: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 134: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 135: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 136: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 137: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 138: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 139: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 140: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 141: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 142: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 143: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 144: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 145: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 146: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 147: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 148: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 149: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 150: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 151: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 152: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 153: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 154: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 155: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 156: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 157: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 158: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),            // 159: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),         // 160: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),            // 161: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 162: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 163: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 164: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 165: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 166: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 167: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 168: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 169: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 170: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 171: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 172: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 173: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 174: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 175: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 176: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 177: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 178: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 179: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 180: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 181: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 182: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 183: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 184: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 185: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 186: tiercel.v1.DescribeVolumes
-	(*UpdatePin)(nil),                // 187: tiercel.v1.UpdatePin
-	(*ListPins)(nil),                 // 188: tiercel.v1.ListPins
-	(*ListPinsReply)(nil),            // 189: tiercel.v1.ListPinsReply
-	(*DescribeVolumesReply)(nil),     // 190: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 191: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 192: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 193: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 194: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 195: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 196: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 197: tiercel.v1.InstallLicenseReply
-	nil,                              // 198: tiercel.v1.Error.DetailsEntry
-	nil,                              // 199: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 200: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),            // 201: tiercel.v1.SharedContent
-	(*CommandResult)(nil),            // 202: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 203: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 204: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 205: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 206: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 207: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 208: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),             // 209: tiercel.v1.SetLifecycle
-	(*ChangeLink)(nil),               // 210: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 211: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 212: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),            // 213: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),          // 214: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                  // 215: tiercel.v1.DueMove
-	(*LinkRef)(nil),                  // 216: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 217: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 218: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 219: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 220: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 221: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 222: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 223: tiercel.v1.Warning
-	(*EventPage)(nil),                // 224: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 225: tiercel.v1.JobRow
-	(*ExpiryRow)(nil),                // 226: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),              // 227: tiercel.v1.SpaceReport
-	(*HistoryPoints)(nil),            // 228: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 229: tiercel.v1.Command
-	(*Settings)(nil),                 // 230: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 231: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 232: tiercel.v1.JobKind
-	(JobState)(0),                    // 233: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 234: tiercel.v1.TierRow
-	(*Election)(nil),                 // 235: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 236: tiercel.v1.ReaderPin
+	(*ScanVolume)(nil),               // 69: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),          // 70: tiercel.v1.ScanVolumeReply
+	(*AskBandwidth)(nil),             // 71: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 72: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 73: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 74: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 75: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 76: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 77: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 78: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 79: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 80: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 81: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 82: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 83: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 84: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 85: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 86: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 87: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 88: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 89: tiercel.v1.IAmHere
+	(*AskFounding)(nil),              // 90: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 91: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 92: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 93: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 94: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 95: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 96: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 97: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 98: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 99: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 100: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 101: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 102: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 103: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 104: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 105: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 106: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 107: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 108: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 109: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 110: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 111: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 112: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 113: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 114: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 115: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 116: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 117: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 118: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 119: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 120: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 121: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 122: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 123: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 124: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 125: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 126: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 127: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 128: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 129: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 130: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 131: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 132: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 133: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 134: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 135: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 136: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 137: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 138: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 139: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 140: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 141: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 142: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 143: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 144: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 145: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 146: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 147: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 148: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 149: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 150: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 151: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 152: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 153: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 154: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 155: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 156: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 157: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 158: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 159: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 160: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),            // 161: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),         // 162: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),            // 163: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 164: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 165: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 166: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 167: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 168: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 169: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 170: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 171: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 172: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 173: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 174: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 175: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 176: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 177: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 178: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 179: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 180: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 181: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 182: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 183: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 184: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 185: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 186: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 187: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 188: tiercel.v1.DescribeVolumes
+	(*UpdatePin)(nil),                // 189: tiercel.v1.UpdatePin
+	(*ListPins)(nil),                 // 190: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),            // 191: tiercel.v1.ListPinsReply
+	(*DescribeVolumesReply)(nil),     // 192: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 193: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 194: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 195: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 196: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 197: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 198: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 199: tiercel.v1.InstallLicenseReply
+	nil,                              // 200: tiercel.v1.Error.DetailsEntry
+	(*ScanVolumeReply_Record)(nil),   // 201: tiercel.v1.ScanVolumeReply.Record
+	nil,                              // 202: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 203: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),            // 204: tiercel.v1.SharedContent
+	(*CommandResult)(nil),            // 205: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 206: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 207: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 208: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 209: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 210: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 211: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),             // 212: tiercel.v1.SetLifecycle
+	(*ChangeLink)(nil),               // 213: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 214: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 215: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 216: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 217: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 218: tiercel.v1.DueMove
+	(*LinkRef)(nil),                  // 219: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 220: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 221: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 222: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 223: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 224: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 225: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 226: tiercel.v1.Warning
+	(*EventPage)(nil),                // 227: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 228: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 229: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 230: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 231: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 232: tiercel.v1.Command
+	(*Settings)(nil),                 // 233: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 234: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 235: tiercel.v1.JobKind
+	(JobState)(0),                    // 236: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 237: tiercel.v1.TierRow
+	(*Election)(nil),                 // 238: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 239: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	198, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	200, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	200, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	201, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	203, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	204, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
 	4,   // 7: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 8: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	202, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	203, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	204, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	205, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	206, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	207, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 13: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 14: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 15: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 16: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 17: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	200, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	203, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 19: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 20: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 22: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 23: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	200, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	203, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	205, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	208, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	206, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	209, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	207, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	208, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	209, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	210, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	211, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	212, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 36: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	210, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	213, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 38: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 39: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	202, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	205, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 41: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 42: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 43: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	203, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	204, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	206, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	207, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 46: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 47: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 48: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	211, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	204, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	214, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	207, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 51: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 52: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	209, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	212, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 54: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 55: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 56: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	212, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	213, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	214, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	215, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	203, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	215, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	216, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	217, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	218, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	206, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 62: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	216, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	217, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	219, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	220, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 65: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 66: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	218, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	204, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	221, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	207, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 69: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	219, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	222, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
 	4,   // 71: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
 	7,   // 72: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	220, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	221, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	204, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	222, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	223, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	224, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	207, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	225, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
 	58,  // 77: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	223, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	224, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	225, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	226, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	227, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	228, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
 	37,  // 81: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	194, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	226, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	227, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	196, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	229, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	230, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 85: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
 	4,   // 86: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	228, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	231, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
 	4,   // 88: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	39,  // 89: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
 	4,   // 90: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
 	41,  // 91: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
 	7,   // 92: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
 	4,   // 93: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	229, // 94: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	232, // 94: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
 	4,   // 95: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	45,  // 96: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	202, // 97: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	220, // 98: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	205, // 97: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	223, // 98: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
 	58,  // 99: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	47,  // 100: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	227, // 101: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	230, // 101: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 102: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	49,  // 103: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 104: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	51,  // 105: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
 	7,   // 106: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	211, // 107: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	214, // 107: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
 	4,   // 108: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
 	49,  // 109: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 110: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
@@ -16985,7 +17254,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	58,  // 115: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
 	7,   // 116: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	57,  // 117: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	223, // 118: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	226, // 118: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
 	4,   // 119: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
 	4,   // 120: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
 	7,   // 121: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
@@ -16998,211 +17267,216 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 128: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
 	4,   // 129: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
 	7,   // 130: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 131: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 132: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	7,   // 133: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 134: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 135: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 136: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 137: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 138: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 139: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 140: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 141: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	7,   // 142: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	230, // 143: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 144: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	211, // 145: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 146: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	7,   // 147: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 148: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	222, // 149: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 150: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 151: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	47,  // 152: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 153: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 154: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 155: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 156: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	231, // 157: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 158: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	58,  // 159: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	222, // 160: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	94,  // 161: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	94,  // 162: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 163: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 164: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	96,  // 165: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	47,  // 166: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	199, // 167: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	96,  // 168: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 169: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 170: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 171: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	101, // 172: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	222, // 173: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	58,  // 174: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	204, // 175: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 176: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 177: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 178: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	96,  // 179: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 180: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 181: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 182: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 183: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 184: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 185: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 186: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 187: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 188: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 189: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 190: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 191: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	117, // 192: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	112, // 193: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 194: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 195: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 196: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	232, // 197: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 198: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 199: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	117, // 200: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	225, // 201: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	112, // 202: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 203: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	233, // 204: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 205: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 206: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 207: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	121, // 208: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	57,  // 209: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 210: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 211: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 212: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	124, // 213: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	204, // 214: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 215: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	234, // 216: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 217: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	230, // 218: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 219: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 220: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	220, // 221: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 222: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 223: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 224: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	130, // 225: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	4,   // 226: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	4,   // 227: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 228: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	130, // 229: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 230: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 231: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 232: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	135, // 233: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 234: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 235: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 236: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	139, // 237: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 238: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 239: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	141, // 240: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	142, // 241: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 242: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 243: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 244: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	145, // 245: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	221, // 246: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 247: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 248: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 249: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	135, // 250: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 251: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	229, // 252: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 253: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 254: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 255: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 256: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 257: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	153, // 258: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	229, // 259: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	45,  // 260: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	229, // 261: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 262: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	235, // 263: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	47,  // 264: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 265: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 266: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 267: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 268: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 269: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 270: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 271: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 272: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 273: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 274: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	176, // 275: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 276: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 277: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 278: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 279: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	180, // 280: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 281: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 282: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 283: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 284: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	183, // 285: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	186, // 286: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	138, // 287: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	143, // 288: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	146, // 289: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	191, // 290: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 291: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 292: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	182, // 293: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 294: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 295: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 296: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 297: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	184, // 298: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	190, // 299: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	140, // 300: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	144, // 301: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	147, // 302: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	192, // 303: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 304: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 305: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 306: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 307: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	185, // 308: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	211, // 309: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 310: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	236, // 311: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 312: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	236, // 313: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 314: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 315: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	236, // 316: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 317: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 318: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	204, // 319: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 320: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 321: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 322: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	193, // 323: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 324: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	231, // 325: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	195, // 326: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	223, // 327: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 328: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 329: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 330: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	331, // [331:331] is the sub-list for method output_type
-	331, // [331:331] is the sub-list for method input_type
-	331, // [331:331] is the sub-list for extension type_name
-	331, // [331:331] is the sub-list for extension extendee
-	0,   // [0:331] is the sub-list for field type_name
+	4,   // 131: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	4,   // 132: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 133: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	201, // 134: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	4,   // 135: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 136: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 137: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 138: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 139: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 140: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 141: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 142: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 143: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 144: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 145: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 146: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	233, // 147: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 148: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	214, // 149: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 150: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 151: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 152: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	225, // 153: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 154: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 155: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	47,  // 156: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 157: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 158: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 159: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 160: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	234, // 161: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 162: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	58,  // 163: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	225, // 164: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	96,  // 165: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	96,  // 166: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 167: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 168: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	98,  // 169: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	47,  // 170: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	202, // 171: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	98,  // 172: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 173: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 174: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 175: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	103, // 176: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	225, // 177: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	58,  // 178: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	207, // 179: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 180: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 181: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 182: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	98,  // 183: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 184: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 185: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 186: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 187: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 188: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 189: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 190: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 191: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 192: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 193: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 194: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 195: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	119, // 196: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	114, // 197: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 198: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 199: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 200: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	235, // 201: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 202: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 203: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	119, // 204: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	228, // 205: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	114, // 206: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 207: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	236, // 208: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 209: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 210: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 211: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	123, // 212: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	57,  // 213: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 214: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 215: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 216: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	126, // 217: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	207, // 218: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 219: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	237, // 220: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 221: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	233, // 222: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 223: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 224: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	223, // 225: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 226: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 227: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 228: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	132, // 229: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	4,   // 230: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	4,   // 231: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 232: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	132, // 233: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 234: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 235: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 236: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	137, // 237: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 238: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 239: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 240: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	141, // 241: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 242: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 243: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	143, // 244: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	144, // 245: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 246: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 247: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 248: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	147, // 249: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	224, // 250: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 251: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 252: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 253: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	137, // 254: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 255: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	232, // 256: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 257: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 258: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 259: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 260: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 261: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	155, // 262: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	232, // 263: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	45,  // 264: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	232, // 265: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 266: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	238, // 267: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	47,  // 268: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 269: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 270: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 271: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 272: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 273: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 274: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 275: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 276: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 277: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 278: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	178, // 279: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 280: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 281: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 282: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 283: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	182, // 284: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 285: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 286: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 287: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 288: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	185, // 289: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	188, // 290: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	140, // 291: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	145, // 292: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	148, // 293: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	193, // 294: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 295: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 296: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	184, // 297: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 298: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 299: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 300: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 301: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	186, // 302: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	192, // 303: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	142, // 304: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	146, // 305: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	149, // 306: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	194, // 307: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 308: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 309: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 310: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 311: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	187, // 312: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	214, // 313: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 314: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	239, // 315: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 316: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	239, // 317: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 318: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 319: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	239, // 320: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 321: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 322: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	207, // 323: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 324: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 325: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 326: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	195, // 327: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 328: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	234, // 329: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	197, // 330: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	226, // 331: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 332: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 333: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 334: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	214, // 335: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	336, // [336:336] is the sub-list for method output_type
+	336, // [336:336] is the sub-list for method input_type
+	336, // [336:336] is the sub-list for extension type_name
+	336, // [336:336] is the sub-list for extension extendee
+	0,   // [0:336] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -17222,7 +17496,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Version)(nil),
 		(*EditVersions_Lifecycle)(nil),
 	}
-	file_messages_actors_proto_msgTypes[178].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[180].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -17235,7 +17509,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[180].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[182].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -17254,7 +17528,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   198,
+			NumMessages:   201,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -140,6 +140,7 @@ type Command struct {
 	//	*Command_ChangeVersion
 	//	*Command_Expire
 	//	*Command_ChangeLink
+	//	*Command_MarkScanned
 	//	*Command_MoveRecord
 	//	*Command_SetLifecycle
 	//	*Command_Evict
@@ -654,6 +655,15 @@ func (x *Command) GetChangeLink() *ChangeLink {
 	return nil
 }
 
+func (x *Command) GetMarkScanned() *MarkScanned {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_MarkScanned); ok {
+			return x.MarkScanned
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetMoveRecord() *MoveRecord {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_MoveRecord); ok {
@@ -874,6 +884,10 @@ type Command_ChangeLink struct {
 	ChangeLink *ChangeLink `protobuf:"bytes,74,opt,name=change_link,json=changeLink,proto3,oneof"`
 }
 
+type Command_MarkScanned struct {
+	MarkScanned *MarkScanned `protobuf:"bytes,120,opt,name=mark_scanned,json=markScanned,proto3,oneof"`
+}
+
 type Command_MoveRecord struct {
 	MoveRecord *MoveRecord `protobuf:"bytes,75,opt,name=move_record,json=moveRecord,proto3,oneof"`
 }
@@ -979,6 +993,8 @@ func (*Command_ChangeVersion) isCommand_Kind() {}
 func (*Command_Expire) isCommand_Kind() {}
 
 func (*Command_ChangeLink) isCommand_Kind() {}
+
+func (*Command_MarkScanned) isCommand_Kind() {}
 
 func (*Command_MoveRecord) isCommand_Kind() {}
 
@@ -1377,7 +1393,10 @@ type PutFile struct {
 	File    *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
 	Extents []*Extent              `protobuf:"bytes,2,rep,name=extents,proto3" json:"extents,omitempty"`
 	// Instead of extents: the file shares the records of this version, which must have its tenant, tier and content.
-	Shares        *SharedContent `protobuf:"bytes,3,opt,name=shares,proto3" json:"shares,omitempty"`
+	Shares *SharedContent `protobuf:"bytes,3,opt,name=shares,proto3" json:"shares,omitempty"`
+	// Set for a record that the scan after a recovery has found: the path in its header. No quota applies. Nothing is
+	// stored if the file at that path has the same content.
+	FoundFor      *string `protobuf:"bytes,120,opt,name=found_for,json=foundFor,proto3,oneof" json:"found_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1431,6 +1450,13 @@ func (x *PutFile) GetShares() *SharedContent {
 		return x.Shares
 	}
 	return nil
+}
+
+func (x *PutFile) GetFoundFor() string {
+	if x != nil && x.FoundFor != nil {
+		return *x.FoundFor
+	}
+	return ""
 }
 
 type SharedContent struct {
@@ -2733,6 +2759,7 @@ type VerifyMember struct {
 	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	ReplicaGen    uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	Digest        []byte                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
+	End           uint64                 `protobuf:"varint,120,opt,name=end,proto3" json:"end,omitempty"` // of the bytes that the digest covers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2800,6 +2827,13 @@ func (x *VerifyMember) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *VerifyMember) GetEnd() uint64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
 }
 
 // Keeps the node that an operator has promoted as master, until it fails or another node becomes master for another
@@ -4483,8 +4517,9 @@ func (x *AdoptCopy) GetCopyGeneration() uint64 {
 	return 0
 }
 
-// Adds a volume that was created after the recovered state: sealed at end, with unverified copies. For a known open
-// volume with one member that was reopened since, it updates the row's generation.
+// Records the length of one copy from before a recovery, and makes it a member. It adds the volume if it has no row,
+// and extends it if the copy is longer. A replica generation of 0 says that the member has no copy. The result is not
+// "created" if the volume was dropped and the copy has nothing to scan. generation_start is not used.
 type AdoptVolume struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Volume          uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -4577,6 +4612,67 @@ func (x *AdoptVolume) GetCause() string {
 	return ""
 }
 
+// Removes a range from VolumeRow.unscanned, after its records were stored under /lost+found.
+type MarkScanned struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	Below         uint64                 `protobuf:"varint,3,opt,name=below,proto3" json:"below,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MarkScanned) Reset() {
+	*x = MarkScanned{}
+	mi := &file_messages_commands_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MarkScanned) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MarkScanned) ProtoMessage() {}
+
+func (x *MarkScanned) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
+func (*MarkScanned) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *MarkScanned) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *MarkScanned) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *MarkScanned) GetBelow() uint64 {
+	if x != nil {
+		return x.Below
+	}
+	return 0
+}
+
 type ChangeVersion_Step struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
@@ -4587,7 +4683,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4599,7 +4695,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4639,7 +4735,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4747,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +4782,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xd5\x1a\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x99\x1b\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4751,7 +4847,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionB\x04\xc0\xf3\x18\x03H\x00R\rchangeVersion\x122\n" +
 	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireB\x04\xc0\xf3\x18\x03H\x00R\x06expire\x12?\n" +
 	"\vchange_link\x18J \x01(\v2\x16.tiercel.v1.ChangeLinkB\x04\xc0\xf3\x18\x03H\x00R\n" +
-	"changeLink\x12?\n" +
+	"changeLink\x12B\n" +
+	"\fmark_scanned\x18x \x01(\v2\x17.tiercel.v1.MarkScannedB\x04\xc0\xf3\x18\x05H\x00R\vmarkScanned\x12?\n" +
 	"\vmove_record\x18K \x01(\v2\x16.tiercel.v1.MoveRecordB\x04\xc0\xf3\x18\x05H\x00R\n" +
 	"moveRecord\x12E\n" +
 	"\rset_lifecycle\x18L \x01(\v2\x18.tiercel.v1.SetLifecycleB\x04\xc0\xf3\x18\x05H\x00R\fsetLifecycle\x12/\n" +
@@ -4802,11 +4899,14 @@ const file_messages_commands_proto_rawDesc = "" +
 	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\x03R\tlinkStamp\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
 	"\aPutFile\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12,\n" +
 	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x127\n" +
-	"\x06shares\x18\x03 \x01(\v2\x19.tiercel.v1.SharedContentB\x04\xc0\xf3\x18\x05R\x06shares\"B\n" +
+	"\x06shares\x18\x03 \x01(\v2\x19.tiercel.v1.SharedContentB\x04\xc0\xf3\x18\x05R\x06shares\x12&\n" +
+	"\tfound_for\x18x \x01(\tB\x04\xc0\xf3\x18\x05H\x00R\bfoundFor\x88\x01\x01B\f\n" +
+	"\n" +
+	"_found_for\"B\n" +
 	"\rSharedContent\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
@@ -4923,7 +5023,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fRemoveWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x93\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xaf\x01\n" +
 	"\fVerifyMember\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -4932,7 +5032,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x16\n" +
-	"\x06digest\x18\x05 \x01(\fR\x06digest\" \n" +
+	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x1a\n" +
+	"\x03end\x18x \x01(\x04B\b\xc0\xf3\x18\x05\xc8\xf3\x18\x01R\x03end\" \n" +
 	"\n" +
 	"KeepMaster\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"(\n" +
@@ -5094,7 +5195,11 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x10generation_start\x18\x04 \x01(\x04R\x0fgenerationStart\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x04R\x03end\x12-\n" +
 	"\x06copies\x18\x06 \x03(\v2\x15.tiercel.v1.MemberRefR\x06copies\x12\x14\n" +
-	"\x05cause\x18\a \x01(\tR\x05causeB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x05cause\x18\a \x01(\tR\x05cause\"O\n" +
+	"\vMarkScanned\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
+	"\x05below\x18\x03 \x01(\x04R\x05belowB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_commands_proto_rawDescOnce sync.Once
@@ -5109,7 +5214,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
 	(*Command)(nil),            // 1: tiercel.v1.Command
@@ -5166,25 +5271,26 @@ var file_messages_commands_proto_goTypes = []any{
 	(*RecoverCatalog)(nil),     // 52: tiercel.v1.RecoverCatalog
 	(*AdoptCopy)(nil),          // 53: tiercel.v1.AdoptCopy
 	(*AdoptVolume)(nil),        // 54: tiercel.v1.AdoptVolume
-	nil,                        // 55: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil), // 56: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),         // 57: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),         // 58: tiercel.v1.ChangeLink
-	(*SetLifecycle)(nil),       // 59: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),             // 60: tiercel.v1.SetPin
-	(*TierRow)(nil),            // 61: tiercel.v1.TierRow
-	(*Settings)(nil),           // 62: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 63: tiercel.v1.LinkStamp
-	(*Extent)(nil),             // 64: tiercel.v1.Extent
-	(VersioningState)(0),       // 65: tiercel.v1.VersioningState
-	(*WorkerRow)(nil),          // 66: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 67: tiercel.v1.Election
-	(WorkerState)(0),           // 68: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 69: tiercel.v1.StormBrake
-	(JobKind)(0),               // 70: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 71: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 72: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 73: tiercel.v1.LicenseRow
+	(*MarkScanned)(nil),        // 55: tiercel.v1.MarkScanned
+	nil,                        // 56: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil), // 57: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),         // 58: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),         // 59: tiercel.v1.ChangeLink
+	(*SetLifecycle)(nil),       // 60: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),             // 61: tiercel.v1.SetPin
+	(*TierRow)(nil),            // 62: tiercel.v1.TierRow
+	(*Settings)(nil),           // 63: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 64: tiercel.v1.LinkStamp
+	(*Extent)(nil),             // 65: tiercel.v1.Extent
+	(VersioningState)(0),       // 66: tiercel.v1.VersioningState
+	(*WorkerRow)(nil),          // 67: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 68: tiercel.v1.Election
+	(WorkerState)(0),           // 69: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 70: tiercel.v1.StormBrake
+	(JobKind)(0),               // 71: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 72: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 73: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 74: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5231,54 +5337,55 @@ var file_messages_commands_proto_depIdxs = []int32{
 	13, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
 	14, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
 	15, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	58, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	37, // 45: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	59, // 46: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	16, // 47: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	60, // 48: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	61, // 49: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	62, // 50: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	48, // 51: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	55, // 52: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 53: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	63, // 54: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	5,  // 55: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	64, // 56: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 57: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 58: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 59: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 60: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 61: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	65, // 62: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	0,  // 63: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	56, // 64: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	57, // 65: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	64, // 66: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 67: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	66, // 68: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	67, // 69: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	68, // 70: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	68, // 71: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	69, // 72: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 73: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 74: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	64, // 75: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	64, // 76: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	39, // 77: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	64, // 78: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	64, // 79: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	70, // 80: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	71, // 81: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	72, // 82: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	62, // 83: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	61, // 84: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	73, // 85: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 86: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	87, // [87:87] is the sub-list for method output_type
-	87, // [87:87] is the sub-list for method input_type
-	87, // [87:87] is the sub-list for extension type_name
-	87, // [87:87] is the sub-list for extension extendee
-	0,  // [0:87] is the sub-list for field type_name
+	59, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	55, // 45: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	37, // 46: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	60, // 47: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	16, // 48: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	61, // 49: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	62, // 50: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	63, // 51: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	48, // 52: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	56, // 53: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 54: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	64, // 55: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	5,  // 56: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	65, // 57: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 58: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 59: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 60: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 61: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 62: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	66, // 63: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	0,  // 64: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	57, // 65: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	58, // 66: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	65, // 67: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 68: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	67, // 69: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	68, // 70: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	69, // 71: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	69, // 72: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	70, // 73: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 74: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 75: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	65, // 76: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	65, // 77: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	39, // 78: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	65, // 79: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	65, // 80: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	71, // 81: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	72, // 82: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	73, // 83: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	63, // 84: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	62, // 85: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	74, // 86: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 87: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	88, // [88:88] is the sub-list for method output_type
+	88, // [88:88] is the sub-list for method input_type
+	88, // [88:88] is the sub-list for extension type_name
+	88, // [88:88] is the sub-list for extension extendee
+	0,  // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5338,18 +5445,20 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeVersion)(nil),
 		(*Command_Expire)(nil),
 		(*Command_ChangeLink)(nil),
+		(*Command_MarkScanned)(nil),
 		(*Command_MoveRecord)(nil),
 		(*Command_SetLifecycle)(nil),
 		(*Command_Evict)(nil),
 		(*Command_SetPin)(nil),
 	}
+	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -124,6 +124,28 @@ func (x *VolumeRow) MemberOn(node string) *VolumeMember {
 	return nil
 }
 
+// NextUnscanned returns the first byte range that the scan after a recovery must still read. ok is false if there is
+// none.
+func (x *VolumeRow) NextUnscanned() (from, below uint64, ok bool) {
+	if len(x.GetUnscanned()) == 0 {
+		return 0, 0, false
+	}
+	from, below = x.Unscanned[0].From, min(x.Unscanned[0].Below, x.SealedEnd)
+	return from, below, from < below
+}
+
+// AwaitsScan reports whether a member may hold records that are newer than a recovered catalog and are not under
+// /lost+found yet. Such a volume is not compacted.
+func (x *VolumeRow) AwaitsScan() bool {
+	_, _, unscanned := x.NextUnscanned()
+	for _, m := range x.GetMembers() {
+		if m.Unreported || unscanned && (m.Verified || !m.Absent) {
+			return true
+		}
+	}
+	return false
+}
+
 // Active reports whether a job is running or paused. It is false for nil.
 func (x *JobRow) Active() bool {
 	return x.GetState() == JobState_RUNNING || x.GetState() == JobState_PAUSED

@@ -730,6 +730,8 @@ type VolumeMember struct {
 	Job           uint64                 `protobuf:"varint,7,opt,name=job,proto3" json:"job,omitempty"`                              // the job that added this member, until the copy it replaces is gone; 0: none
 	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`                           // why it was added, with the scores; empty for an original member
 	DamagedAt     uint64                 `protobuf:"varint,9,opt,name=damaged_at,json=damagedAt,proto3" json:"damaged_at,omitempty"` // log index at which it was last found damaged, 0: never
+	Unreported    bool                   `protobuf:"varint,120,opt,name=unreported,proto3" json:"unreported,omitempty"`              // since a recovery, its worker has not reported how long its copy is
+	Absent        bool                   `protobuf:"varint,121,opt,name=absent,proto3" json:"absent,omitempty"`                      // after a recovery, its worker reported that it has no copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -827,6 +829,20 @@ func (x *VolumeMember) GetDamagedAt() uint64 {
 	return 0
 }
 
+func (x *VolumeMember) GetUnreported() bool {
+	if x != nil {
+		return x.Unreported
+	}
+	return false
+}
+
+func (x *VolumeMember) GetAbsent() bool {
+	if x != nil {
+		return x.Absent
+	}
+	return false
+}
+
 type LostRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
@@ -908,8 +924,14 @@ type VolumeRow struct {
 	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"` // log index at which live_bytes fell to 0; 0 while it is above
 	// Of a volume made while the licence had no replication for its tier; 0: as many as the tier wants.
 	LicensedCopies uint32 `protobuf:"varint,55,opt,name=licensed_copies,json=licensedCopies,proto3" json:"licensed_copies,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Byte ranges below committed_end that no commit has referred to, because commits arrive out of order. Ascending.
+	Gaps []*VolumeRange `protobuf:"bytes,120,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// It may hold records that are newer than a recovered catalog, so a longer copy extends it and is never trimmed.
+	// When it is dropped, the row q/<id 16 hex> keeps sealed_end and unscanned for copies that are reported later.
+	Recovered     bool           `protobuf:"varint,121,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	Unscanned     []*VolumeRange `protobuf:"bytes,122,rep,name=unscanned,proto3" json:"unscanned,omitempty"` // byte ranges whose records are not under /lost+found yet. Ascending
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeRow) Reset() {
@@ -1059,6 +1081,27 @@ func (x *VolumeRow) GetLicensedCopies() uint32 {
 		return x.LicensedCopies
 	}
 	return 0
+}
+
+func (x *VolumeRow) GetGaps() []*VolumeRange {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *VolumeRow) GetRecovered() bool {
+	if x != nil {
+		return x.Recovered
+	}
+	return false
+}
+
+func (x *VolumeRow) GetUnscanned() []*VolumeRange {
+	if x != nil {
+		return x.Unscanned
+	}
+	return nil
 }
 
 // tenant row: t/<tenant>
@@ -3483,7 +3526,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x17\n" +
 	"\atime_us\x18\x02 \x01(\x04R\x06timeUs\";\n" +
 	"\vManifestRow\x12,\n" +
-	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xf7\x01\n" +
+	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xaf\x02\n" +
 	"\fVolumeMember\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\x02 \x01(\x04R\n" +
@@ -3496,11 +3539,15 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x03job\x18\a \x01(\x04R\x03job\x12\x14\n" +
 	"\x05cause\x18\b \x01(\tR\x05cause\x12\x1d\n" +
 	"\n" +
-	"damaged_at\x18\t \x01(\x04R\tdamagedAt\"L\n" +
+	"damaged_at\x18\t \x01(\x04R\tdamagedAt\x12\x1e\n" +
+	"\n" +
+	"unreported\x18x \x01(\bR\n" +
+	"unreported\x12\x16\n" +
+	"\x06absent\x18y \x01(\bR\x06absent\"L\n" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xcb\x04\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xcd\x05\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -3526,7 +3573,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0esealed_unix_ms\x18\x0f \x01(\x03R\fsealedUnixMs\x12\x1d\n" +
 	"\n" +
 	"emptied_at\x18\x10 \x01(\x04R\temptiedAt\x12'\n" +
-	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\"\xbb\x02\n" +
+	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12+\n" +
+	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
+	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
+	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xbb\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -3899,37 +3949,39 @@ var file_messages_rows_proto_depIdxs = []int32{
 	0,  // 5: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	9,  // 6: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	10, // 7: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	13, // 8: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	14, // 9: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 10: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	36, // 11: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	14, // 12: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	38, // 13: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	38, // 14: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	19, // 15: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	33, // 16: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	33, // 17: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 18: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	23, // 19: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 20: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 21: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	32, // 22: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	31, // 23: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	28, // 24: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	26, // 25: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	27, // 26: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	25, // 27: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	27, // 28: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	39, // 29: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 30: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 31: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	30, // 32: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	37, // 33: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	27, // 8: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	27, // 9: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	13, // 10: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	14, // 11: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 12: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	36, // 13: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	14, // 14: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	38, // 15: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	38, // 16: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	19, // 17: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	33, // 18: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	33, // 19: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 20: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	23, // 21: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 22: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 23: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	32, // 24: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	31, // 25: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	28, // 26: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	26, // 27: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	27, // 28: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	25, // 29: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	27, // 30: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	39, // 31: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 32: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 33: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	30, // 34: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	37, // 35: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }

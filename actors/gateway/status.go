@@ -55,7 +55,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(s.Cluster.GetSettings()); notice != nil {
 		s.Warnings = append(s.Warnings, notice)
 	}
-	if out := unreadable(s); len(out) > 0 {
+	if out := append(unreadable(s), unscanned(s)...); len(out) > 0 {
 		s.Warnings, degraded = append(s.Warnings, out...), true
 	}
 	// The warnings of the licence say what to do.
@@ -159,6 +159,22 @@ func unreadable(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 		}
 	}
 	return out
+}
+
+// unscanned returns a warning if the scan after a recovery is not complete.
+func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
+	count := 0
+	for _, row := range s.Volumes {
+		if row.AwaitsScan() {
+			count++
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	return warning.RecoveryScan.Each(fmt.Sprintf("%d volumes may hold content that is newer than the recovered "+
+		"catalog; it goes to /lost+found when they are scanned. Start all old workers with --join, and remove those "+
+		"that are gone for good", count))
 }
 
 // namedOf joins the names, and adds "and N more" if count exceeds their number.

@@ -37,6 +37,8 @@ type Config struct {
 	// Identity reads node.yaml, and UpdateNode changes it.
 	Identity   func() datadir.NodeFile
 	UpdateNode func(func(*datadir.NodeFile)) error
+	// MarkLog records, outside of the log, how far the log of the only voter is durable.
+	MarkLog func(raftID, index uint64) error
 }
 
 // Limits of the log's queues.

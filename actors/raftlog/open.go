@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/wal"
 )
 
@@ -60,7 +61,14 @@ func (l *Log) onCatalogLoaded(ctx *runtime.Context, m *messages.CatalogLoaded) {
 	}
 	l.starting = true
 	w, committed, takeover := l.wal, l.committed, l.cfg.Takeover
-	ctx.Offload(func() any { return readStartState(w, committed, m, takeover) })
+	fs, identity := ctx.Runtime().FS(), l.cfg.Identity
+	ctx.Offload(func() any {
+		b := readStartState(w, committed, m, takeover)
+		if b.err == nil && len(b.conf.Voters)+len(b.conf.Learners) == 1 {
+			b.err = datadir.RefuseShortLog(fs, identity(), w.Last())
+		}
+		return b
+	})
 }
 
 // startState is what the RawNode starts with: the voters at the commit index, and the entries that Raft keeps in

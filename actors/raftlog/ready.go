@@ -102,6 +102,7 @@ func (l *Log) persist(ctx *runtime.Context) {
 	w, entries, received := l.wal, l.ready.entries, l.ready.Snapshot.GetMetadata()
 	state := &wal.HardState{Term: l.state.GetTerm(), Vote: l.state.GetVote(), Commit: l.state.GetCommit()}
 	identity, update := l.cfg.Identity, l.cfg.UpdateNode
+	mark, raftID, alone := l.cfg.MarkLog, l.cfg.RaftID, l.alone()
 	fs, newest := ctx.Runtime().FS(), l.storage.newest.GetIndex()
 	l.diskBusy = true
 	clock, meters := ctx.Runtime(), ctx.Meters()
@@ -115,6 +116,9 @@ func (l *Log) persist(ctx *runtime.Context) {
 		err := w.Append(state, entries, true)
 		meters.LogSync.Observe(clock.Now().Sub(began).Seconds())
 		meters.LogBatch.Observe(float64(len(entries)))
+		if err == nil && alone {
+			_ = mark(raftID, w.Last()) // a full disk must not stop the log; the next append tries again
+		}
 		if err == nil && w.Last() > 0 && !identity().HeldLog {
 			// This must be durable before anything is confirmed to other members.
 			err = noteHeldLog(update)

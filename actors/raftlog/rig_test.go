@@ -127,6 +127,7 @@ func (m *member) config(rt runtime.Runtime) Config {
 		Path: "log", CatalogPath: "catalog", OwnerPath: "owner", CoordinatorPath: "owner",
 		OpenWAL:    func() (*wal.Log, *wal.Recovery, error) { return m.open(rt.FS()) },
 		Identity:   func() datadir.NodeFile { return m.file },
+		MarkLog:    func(uint64, uint64) error { return nil },
 		UpdateNode: func(change func(*datadir.NodeFile)) error { change(&m.file); return nil },
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
 )
@@ -28,14 +29,7 @@ type base struct {
 	from       uint64 // log index of the checkpoint, backup or snapshot
 	term       uint64
 	written    time.Time // of the newest command
-	// floor is the committed end of each volume at the checkpoint. The checkpoint knows all records below it that were
-	// ever committed. seen has the records to which the journal refers.
-	floor map[uint64]uint64
-	seen  map[recordPlace]bool
 }
-
-// recordPlace names a record in a volume.
-type recordPlace struct{ volume, offset uint64 }
 
 // fromCheckpoint joins the parts of a checkpoint and applies the journal.
 func (s *sources) fromCheckpoint(c archive.Base, report *Report) (*base, error) {
@@ -78,17 +72,30 @@ func (s *sources) fromCheckpoint(c archive.Base, report *Report) (*base, error) 
 
 // fromBackup loads a backup and applies the journal of the same generation from there on.
 func (s *sources) fromBackup(file Dir, items []archive.Item, report *Report) (*base, error) {
-	b, err := load(op, file)
+	b, err := load(s.op, file)
 	if err != nil {
 		return nil, err
 	}
 	if b.generation == 0 {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "%s holds no cluster", file.Name)
+		return nil, model.Errorf(model.CodeInvalidArgument, s.op, "%s holds no cluster", file.Name)
 	}
 	report.Backup = true
-	err = s.replay(b, archive.Follow(items, b.generation, b.from), report)
-	report.Checkpoint, report.JournalTo, report.LastWritten = b.from, b.cat.Applied(), b.written
-	return b, err
+	return b, s.replay(b, archive.Follow(items, b.generation, b.from), report)
+}
+
+// fromLog loads what is left of the log of a node that was the only voter, and applies the journal from there on. It
+// returns nil if there is no such log. The log may reach further than the journal, which is written with a delay.
+func (s *sources) fromLog(d *source, items []archive.Item, report *Report) (*base, error) {
+	committed := datadir.ReadLogMark(d.dir.FS, d.node)
+	if committed == 0 {
+		return nil, nil
+	}
+	b, err := newestSnapshot(op, d.dir.FS)
+	if err != nil || b.applyLog(d.dir.FS, committed, nil) != nil && b.cat.Err() != nil || b.cat.Cluster() == nil {
+		return nil, nil // a checkpoint may be intact
+	}
+	b.generation = b.cat.Cluster().Generation
+	return b, s.replay(b, archive.Follow(items, b.generation, b.cat.Applied()), report)
 }
 
 // load reads a snapshot file and verifies it, with the hash of its state.
@@ -100,7 +107,7 @@ func load(op string, file Dir) (*base, error) {
 
 // loadFrom is load for the rows that read returns.
 func loadFrom(op, name string, read func(add func([]kv.Pair) error) (snapshot.Meta, error)) (*base, error) {
-	b := &base{op: op, ix: kv.NewIndex(), floor: make(map[uint64]uint64), seen: make(map[recordPlace]bool)}
+	b := &base{op: op, ix: kv.NewIndex()}
 	meta, err := read(func(pairs []kv.Pair) error {
 		kv.Load(b.ix, pairs)
 		return nil
@@ -122,9 +129,6 @@ func loadFrom(op, name string, read func(add func([]kv.Pair) error) (snapshot.Me
 		}
 	}
 	b.from, b.term, b.generation = meta.Index, meta.Term, b.cat.Cluster().GetGeneration()
-	for _, row := range b.cat.Volumes() {
-		b.floor[row.Id] = row.CommittedEnd
-	}
 	return b, nil
 }
 
@@ -173,7 +177,7 @@ func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalS
 	return segment, nil
 }
 
-// apply applies one entry as a voter would, and records the records to which it refers.
+// apply applies one entry as a voter would.
 func (b *base) apply(e *messages.LogEntry) error {
 	b.term = max(b.term, e.Term)
 	if raftpb.EntryType(e.Kind) != raftpb.EntryNormal || len(e.Data) == 0 {
@@ -185,15 +189,6 @@ func (b *base) apply(e *messages.LogEntry) error {
 	}
 	if cmd.ProposedUnixMs != 0 {
 		b.written = time.UnixMilli(cmd.ProposedUnixMs)
-	}
-	for _, x := range cmd.GetPutFile().GetExtents() {
-		b.seen[recordPlace{x.Volume, x.Offset}] = true
-	}
-	for _, x := range cmd.GetStageExtents().GetExtents() {
-		b.seen[recordPlace{x.Volume, x.Offset}] = true
-	}
-	for _, x := range cmd.MovedTo() {
-		b.seen[recordPlace{x.GetVolume(), x.GetOffset()}] = true
 	}
 	_, err := b.cat.Apply(e.Index, cmd)
 	return err

@@ -132,22 +132,13 @@ func leftBehind(cat *catalog.Catalog, raftID uint64, here func(*messages.VolumeR
 		}
 	}
 	left, volumes := &Left{}, make(map[uint64]bool)
-	last, next := "", ""
-	for more := len(short) > 0; more; more = next != "" {
-		var found []*messages.NamedExtent
-		found, next = cat.Named(short, next, 4096)
-		for _, n := range found {
-			if n.Extent.Offset+n.Extent.RecordBytes <= held[n.Extent.Volume] {
-				continue
-			}
-			volumes[n.Extent.Volume] = true
-			left.Bytes += n.Extent.RecordBytes
-			if file := n.Tenant + "\x00" + n.Path; n.Upload == 0 && n.Tenant != model.SystemTenant && file != last {
-				last = file
-				left.Files++
-			}
+	eachBeyond(cat, short, held, func(n *messages.NamedExtent, newFile bool) {
+		volumes[n.Extent.Volume] = true
+		left.Bytes += n.Extent.RecordBytes
+		if newFile {
+			left.Files++
 		}
-	}
+	})
 	left.Volumes = len(volumes)
 	return left
 }

@@ -30,7 +30,7 @@ const logChunk = 4 << 20
 // ReadLog reads the log of a stopped node to its end, as a start would. op is the operation for errors. Unless readOnly
 // is set, everything that was read is durable afterwards.
 //
-// Errors: conflict if the log is lost or has no intact snapshot; corrupt if it is damaged.
+// Errors: conflict if the log is lost or has no intact snapshot; corrupt if it is damaged or has lost its end.
 func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *LogEnd, err error) {
 	lost, err := datadir.LostLog(fs, node)
 	if err != nil {
@@ -65,6 +65,9 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 		end.Conf, err = logconf.Fold(end.Conf, e.Index, raftpb.EntryType(e.Kind), e.Data, before)
 		return err
 	})
+	if err == nil && len(end.Conf.Voters)+len(end.Conf.Learners) == 1 {
+		err = datadir.RefuseShortLog(fs, node, end.Last)
+	}
 	if err != nil {
 		return nil, err
 	}

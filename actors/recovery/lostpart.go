@@ -19,6 +19,8 @@ import (
 // lostPartFile is the list next to the tars of kept files: a messages.LostPart, followed by its crc32c.
 const lostPartFile = "lost-part"
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // pathHash returns the hash that stands for a path in LostPart.paths. If two paths had the same hash, a deleted file
 // would stay; no file would be deleted wrongly.
 func pathHash(tenant, file string) uint64 { return xxhash.Sum64String(tenant + "\x00" + file) }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"time"
 
 	"tiercel/cluster/archive"
-	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -36,16 +36,13 @@ type Options struct {
 	Carried []Dir
 	// Generation is that of the recovered cluster; 0 means the next one that no directory has seen.
 	Generation uint64
-	// Unlimited has tenants whose limits are removed, because the content that is found may exceed them.
-	Unlimited []string
-	// LeaveOut recovers even if some of the content that was found is refused.
-	LeaveOut bool
 	// DiscardLog recovers even if a log is intact.
 	DiscardLog bool
 	Random     io.Reader
 	Now        time.Time
 	Apply      bool // false: only report what would be done
 	worker     bool // called by AsWorker
+	restore    bool // called by Restore
 }
 
 // Report says what was found and done.
@@ -62,28 +59,11 @@ type Report struct {
 	Tenants     int             `json:"tenants"`                  // that have files
 	OwnFiles    int64           `json:"own_files"`                // checkpoints and journal
 	Absent      []model.NodeID  `json:"absent_workers,omitempty"` // in the catalog, without a directory here
-	Found       []Found         `json:"lost_and_found"`           // stored under /lost+found
-	NotFound    []Found         `json:"not_kept"`                 // could not be stored there
-	// records not stored, because the file at their path is the same
-	Identical int64       `json:"identical"`
-	Elsewhere int64       `json:"files_elsewhere"` // files with a part in none of the directories
-	Missing   []string    `json:"missing,omitempty"`
-	Dirs      []DirReport `json:"dirs"`
-	Notes     []string    `json:"notes,omitempty"` // damage that was skipped
-	Done      bool        `json:"done"`            // false if nothing was changed, or the recovery failed
-}
-
-// Found is a record that the recovered catalog does not know.
-type Found struct {
-	Tenant   string `json:"tenant"`
-	Original string `json:"original,omitempty"`
-	Path     string `json:"path,omitempty"`
-	Bytes    uint64 `json:"size_bytes"`
-	Reason   string `json:"reason,omitempty"` // why it could not be kept
-	// Refused is true if the content is intact, but the catalog refuses it.
-	Refused bool `json:"refused,omitempty"`
-	// OverQuota is true if the tenant's limit is why it is refused.
-	OverQuota bool `json:"over_quota,omitempty"`
+	Elsewhere   int64           `json:"files_elsewhere"`          // files with a part in none of the directories
+	Missing     []string        `json:"missing,omitempty"`
+	Dirs        []DirReport     `json:"dirs"`
+	Notes       []string        `json:"notes,omitempty"` // damage that was skipped
+	Done        bool            `json:"done"`            // false if nothing was changed, or the recovery failed
 }
 
 // DirReport describes one directory after the recovery.
@@ -102,10 +82,16 @@ func (r *Report) note(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
+// Restore is Recover with Apply from a backup into one empty directory. The new node has no volumes; the workers of the
+// old cluster bring theirs when they join.
+func Restore(opt Options) (*Report, error) {
+	opt.restore, opt.Apply = true, true
+	return Recover(opt)
+}
+
 // Recover rebuilds the catalog and, with Apply, creates a log with it in the first directory. Errors are model.Error:
-// not_found if there is no checkpoint or backup; conflict if the directories do not belong together, if a log is
-// intact, or if content that was found is refused. In the last case it also returns the report. Without Apply it
-// returns the same errors.
+// not_found if there is no checkpoint or backup; conflict if the directories do not belong together, or if a log is
+// intact. Without Apply it returns the same errors.
 func Recover(opt Options) (_ *Report, err error) {
 	s, err := openSources(opt)
 	defer func() { err = errors.Join(err, s.close()) }()
@@ -123,65 +109,37 @@ func Recover(opt Options) (_ *Report, err error) {
 	if err != nil {
 		return nil, err
 	}
+	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written
 	report.ClusterID = model.ClusterID(base.cat.Cluster().GetClusterId())
-	if id := s.dirs[0].node.ClusterID; id != "" && id != report.ClusterID {
-		return nil, model.Errorf(model.CodeConflict, op,
-			"%s is of cluster %s, and the catalog of cluster %s", s.dirs[0].name, id, report.ClusterID)
-	}
 	report.Generation = max(opt.Generation, s.nextGeneration(base.cat.Cluster().Generation))
 	if opt.Generation != 0 && opt.Generation < report.Generation {
-		return nil, model.Errorf(model.CodeConflict, op,
-			"generation %d has been seen here; the next is %d", opt.Generation, report.Generation)
+		return nil, model.Errorf(model.CodeConflict, s.op,
+			"generation %d has been used already; the next is %d", opt.Generation, report.Generation)
 	}
-	fork, err := NewFork(op, opt.Random)
+	if opt.restore { // only now, so that a bad backup leaves nothing behind
+		if err := s.open(opt.Dirs[0], opt); err != nil {
+			return nil, err
+		}
+	}
+	if id := s.dirs[0].node.ClusterID; id != "" && id != report.ClusterID {
+		return nil, model.Errorf(model.CodeConflict, s.op,
+			"%s is of cluster %s, and the catalog of cluster %s", s.dirs[0].name, id, report.ClusterID)
+	}
+	fork, err := NewFork(s.op, opt.Random)
 	if err != nil {
 		return nil, err
 	}
-	r := &rebuilding{
-		sources: s, base: base, report: report, now: opt.Now.UnixMilli(),
-		index: base.cat.Applied() + catalog.RecoveryGap,
-	}
-	r.unlimited = opt.Unlimited
-	if err := r.rebuild(fork, s.dirs[0].id); err != nil {
+	if err := base.nextGeneration(report.Generation, fork, s.dirs[0].id, opt.Now); err != nil {
 		return nil, err
 	}
-	if err := leftOut(report); err != nil && !opt.LeaveOut {
-		return report, err
-	}
+	s.describe(base.cat, report)
 	if !opt.Apply {
 		return report, nil
 	}
 	report.Fork = fork
-	if err := s.install(opt, base, report); err != nil {
-		return report, err
-	}
-	report.Done = true
-	return report, nil
-}
-
-// leftOut returns an error if intact content was refused. It is still in the volumes, but after a recovery without it
-// compaction may remove it.
-func leftOut(report *Report) error {
-	count, first := 0, Found{}
-	for _, f := range report.NotFound {
-		if f.Refused {
-			if count == 0 {
-				first = f
-			}
-			count++
-		}
-	}
-	if count == 0 {
-		return nil
-	}
-	advice := "To recover without them, add --leave-out"
-	if first.OverQuota {
-		advice = "Remove the limit with --no-quota " + first.Tenant +
-			" (set it again afterwards: a limit below the usage is allowed), or leave them out with --leave-out"
-	}
-	return model.Errorf(model.CodeConflict, op,
-		"nothing was changed: %d found pieces of content would not be kept, such as %s of tenant %s: %s. %s",
-		count, first.Original, first.Tenant, first.Reason, advice)
+	err = s.install(opt, base, report)
+	report.Done = err == nil
+	return report, err
 }
 
 // nextGeneration returns a generation that none of the directories has seen.
@@ -204,15 +162,29 @@ func NewFork(op string, random io.Reader) (string, error) {
 	return "f-" + hex.EncodeToString(raw[:]), nil
 }
 
-// base returns the readable checkpoint, with its journal, that reaches the highest log index.
+// base returns the backup, or else the checkpoint or rest of a log that reaches furthest, with the journal applied.
 func (s *sources) base(opt Options, report *Report) (*base, error) {
 	items := s.sorted()
 	if opt.Backup.Name != "" {
 		return s.fromBackup(opt.Backup, items, report)
 	}
 	var best *base
+	consider := func(b *base) {
+		if b != nil && (best == nil || cmp.Or(cmp.Compare(b.generation, best.generation),
+			cmp.Compare(b.cat.Applied(), best.cat.Applied())) > 0) {
+			best = b
+		}
+	}
+	for _, d := range s.dirs {
+		b, err := s.fromLog(d, items, report)
+		if err != nil {
+			report.note("the log of %s cannot be used: %s", d.name, text(err))
+			continue
+		}
+		consider(b)
+	}
 	for _, c := range archive.Candidates(items) {
-		if best != nil && (c.Generation < best.generation || c.To <= best.cat.Applied()) {
+		if best != nil && cmp.Or(cmp.Compare(c.Generation, best.generation), cmp.Compare(c.To, best.cat.Applied())) <= 0 {
 			break // no other can reach further
 		}
 		b, err := s.fromCheckpoint(c, report)
@@ -220,22 +192,15 @@ func (s *sources) base(opt Options, report *Report) (*base, error) {
 			report.note("the checkpoint at %d cannot be used: %s", c.Index, text(err))
 			continue
 		}
-		if best == nil || b.cat.Applied() > best.cat.Applied() {
-			best = b
-		}
+		consider(b)
 	}
 	if best == nil {
 		return nil, model.Errorf(model.CodeNotFound, op,
 			"there is no complete checkpoint of the catalog in these directories (%d pieces were seen); "+
 				"name the directories of more nodes, or a backup with --catalog", len(items))
 	}
-	report.Checkpoint, report.JournalTo = best.from, best.cat.Applied()
-	report.LastWritten = best.written
 	return best, nil
 }
 
 // text returns an error without operation and code, for people.
 func text(err error) string { return messages.FromError(err).Message }
-
-// refusedBy returns the refusal of a command as an error, or nil.
-func (r *rebuilding) refusedBy(res *messages.CommandResult) error { return res.Err(r.base.op) }

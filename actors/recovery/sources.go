@@ -33,15 +33,20 @@ type place struct {
 
 // sources has all directories, and the parts of the archive that were found in them.
 type sources struct {
+	op    string // name of the operation, for errors
 	dirs  []*source
 	items map[archive.Item][]place
 	files []vfs.File // files written by Export
 }
 
 func openSources(opt Options) (*sources, error) {
-	s := &sources{items: make(map[archive.Item][]place)}
+	s := &sources{op: op, items: make(map[archive.Item][]place)}
 	if len(opt.Dirs) == 0 {
 		return s, model.Errorf(model.CodeInvalidArgument, op, "no data directory is named")
+	}
+	if opt.restore {
+		s.op = "restore"
+		return s, s.refuseUsed(opt.Dirs)
 	}
 	for _, d := range opt.Dirs {
 		if err := s.open(d, opt); err != nil {
@@ -62,13 +67,27 @@ func openSources(opt Options) (*sources, error) {
 	return s, nil
 }
 
+// refuseUsed returns an error unless dirs is one empty directory.
+func (s *sources) refuseUsed(dirs []Dir) error {
+	isNew, err := datadir.IsNew(dirs[0].FS)
+	if err != nil {
+		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", dirs[0].Name, text(err))
+	}
+	if !isNew || len(dirs) > 1 {
+		return model.Errorf(model.CodeConflict, s.op,
+			"%s is the directory of a node already; name an empty one, or use `tiercel recover --catalog FILE`, "+
+				"which keeps its volumes", dirs[0].Name)
+	}
+	return nil
+}
+
 func (s *sources) open(d Dir, opt Options) error {
-	if isNew, err := datadir.IsNew(d.FS); err != nil || isNew {
+	if isNew, err := datadir.IsNew(d.FS); err != nil || isNew && !opt.restore {
 		return errors.Join(err, model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node", d.Name))
 	}
-	dir, err := datadir.Open(d.FS, opt.Random, false)
+	dir, err := datadir.Open(d.FS, opt.Random, opt.restore)
 	if err != nil {
-		return model.Errorf(model.CodeOf(err), op, "%s: %s", d.Name, text(err))
+		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", d.Name, text(err))
 	}
 	src := &source{name: d.Name, dir: dir, node: dir.Identity(), id: cmp.Or(d.Node, dir.Identity().NodeID)}
 	s.dirs = append(s.dirs, src)
@@ -100,8 +119,7 @@ func (s *sources) close() error {
 
 // survey finds the parts of the archive by the names in their records, because there is no catalog yet.
 func (s *sources) survey(report *Report) {
-	for i, d := range s.dirs {
-		report.Dirs = append(report.Dirs, DirReport{Name: d.name, Node: d.id, Founder: i == 0, Volumes: len(d.states)})
+	for _, d := range s.dirs {
 		for _, v := range d.states {
 			if v.Damage != "" {
 				report.note("%s: volume %d: %s", d.name, v.ID, v.Damage)
@@ -136,42 +154,4 @@ func (s *sources) read(places []place) ([]byte, error) {
 		errs = append(errs, err)
 	}
 	return nil, errors.Join(errs...)
-}
-
-// copies returns the copies of a volume, the longest first.
-func (s *sources) copies(id model.VolumeID) (out []held) {
-	for _, d := range s.dirs {
-		for _, v := range d.states {
-			if v.ID == id && !v.Broken && v.End > volume.DataStart {
-				out = append(out, held{dir: d, state: v})
-			}
-		}
-	}
-	slices.SortStableFunc(out, func(a, b held) int { return cmp.Compare(b.state.End, a.state.End) })
-	return out
-}
-
-// held is one copy of a volume.
-type held struct {
-	dir   *source
-	state volume.State
-}
-
-// placesOf returns where each copy of a volume has a record.
-func placesOf(copies []held, at volume.Placed) (places []place) {
-	for _, c := range copies {
-		places = append(places, place{dir: c.dir, volume: c.state.ID, at: at})
-	}
-	return places
-}
-
-// ids returns the ids of all volumes in all directories, in order.
-func (s *sources) ids() (out []model.VolumeID) {
-	for _, d := range s.dirs {
-		for _, v := range d.states {
-			out = append(out, v.ID)
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
 }

@@ -45,7 +45,6 @@ func TestStory_WhatIsSaidToBeJournaledSurvivesTheNextMoment(t *testing.T) {
 		report, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[0], true))
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, report.JournalTo, put.Row.Version, "seed %d: it was said to be journaled", seed)
-		assert.Empty(t, report.Found)
 	}
 }
 

@@ -50,17 +50,16 @@ func TestStory_LongPathsSurviveCompactionAndRecovery(t *testing.T) {
 	p.journaled()
 	require.Nil(t, p.put(longPath(1), "not in the archive", nil).Error)
 	p.story.loseTheLog(t, false)
-	report, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+	_, err := recovery.Recover(p.story.recoverOptions(p.host, true))
 	require.NoError(t, err)
-	assert.Empty(t, report.NotFound)
+	p.comeBack(p.host)
 	path := longPath(1) // unless the archive has missed it
-	for _, f := range report.Found {
-		if f.Original == path {
-			path = f.Path
+	for _, found := range p.lostAndFound() {
+		if row, _ := p.host.catalog.Stat(clientTenant, found); row.Meta["original-path"] == longPath(1) {
+			path = found
 		}
 	}
 	kept[path] = "not in the archive"
-	p.comeBack(p.host)
 	p.checkKept(kept)
 }
 

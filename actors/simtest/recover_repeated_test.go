@@ -26,16 +26,16 @@ func TestStory_APutThatWasRepeatedIsNoFindWhereTheSameLiesAtItsPath(t *testing.T
 		require.Nil(t, p.put(path, value, nil).Error)
 	}
 	p.story.loseTheLog(t, false)
-	report, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[0], true))
+	_, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[0], true))
 	require.NoError(t, err)
+	p.comeBack(p.story.hosts[0])
 	var found []string
-	for _, f := range report.Found {
-		found = append(found, f.Original)
+	for _, path := range p.lostAndFound() {
+		original, _, _ := strings.Cut(strings.TrimPrefix(path, "/lost+found/2"), "~")
+		found = append(found, original)
 	}
-	assert.EqualValues(t, 1, report.Identical)
 	assert.ElementsMatch(t, []string{"/models/other", "/models/away"}, found,
 		"what a rename took away from there is not there")
-	p.comeBack(p.story.hosts[0])
 	assert.Equal(t, "same", p.value("/models/same"))
 	assert.Equal(t, "away", p.value("/models/there"))
 	assert.False(t, strings.Contains(strings.Join(p.lostAndFound(), " "), "/models/same"))

@@ -49,7 +49,18 @@ func (p *probe) comeBack(founder *host) {
 			h.turnOn()
 		}
 	}
+	p.scanned()
+}
+
+// scanned waits until all hosts serve, and the scan after a recovery is complete.
+func (p *probe) scanned() {
+	p.t.Helper()
 	require.True(p.t, p.story.world.RunUntil(p.story.serving, time.Minute), "%s", p.story.state())
+	p.story.world.Run(5 * time.Second) // every worker has reported its copies
+	require.True(p.t, p.story.world.RunUntil(func() bool {
+		m := p.story.master()
+		return m != nil && !slices.ContainsFunc(m.catalog.Volumes(), (*messages.VolumeRow).AwaitsScan)
+	}, 2*time.Minute), "the scan does not end: %s", p.story.state())
 }
 
 func (p *probe) move(from, to string) {
@@ -133,8 +144,6 @@ func TestStory_AllVotersLoseTheirLogsAndEveryFileIsThereAgain(t *testing.T) {
 			require.NoError(t, err)
 			assert.Equal(t, before.Generation+1, report.Generation)
 			assert.Equal(t, before.ClusterId, string(report.ClusterID))
-			assert.Empty(t, report.Found, "all of it was journaled")
-			assert.Empty(t, report.NotFound)
 			assert.Zero(t, report.Elsewhere, "%v", report.Missing)
 			p.comeBack(founder)
 			assert.Equal(t, report.Generation, p.story.master().catalog.Cluster().Generation)
@@ -193,7 +202,6 @@ func TestStory_WhatTheJournalHasNotSeenIsUnderLostAndFoundAndNothingComesBackToI
 		}
 		p.requireAll(want)
 		lost := p.lostAndFound()
-		assert.Len(t, lost, len(report.Found))
 		found += len(lost)
 		for _, path := range slices.Sorted(maps.Keys(acked)) {
 			if acked[path] <= report.JournalTo {
@@ -276,7 +284,7 @@ func (p *probe) backup() recovery.Dir {
 	}
 }
 
-func TestStory_ABackupFromBeforeMovesIsRestoredAndWhatItDoesNotKnowIsSetAside(t *testing.T) {
+func TestStory_ABackupFromBeforeMovesIsRestoredAndNewerVolumesAreScanned(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 950, Nodes: 5, Still: true})
 	p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
 	want := p.mixed(12)
@@ -304,10 +312,7 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndWhatItDoesNotKnowIsSetAside(t 
 		}
 		return true
 	}, 2*time.Minute))
-	for n := range 20 {
-		require.Nil(t, p.put(fmt.Sprintf("/models/late-%d", n), "late", nil).Error)
-		require.Nil(t, p.put(fmt.Sprintf("/cache/late-%d", n), "late", nil).Error)
-	}
+	newer := p.putNewer("late", 20, "/models", "/cache")
 	p.story.world.Run(5 * time.Second)
 	late := p.story.master().catalog.Volumes()
 	late = slices.DeleteFunc(late, func(v *messages.VolumeRow) bool {
@@ -349,15 +354,8 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndWhatItDoesNotKnowIsSetAside(t 
 	}
 	require.Empty(t, p.story.unfound())
 	p.requireAll(want)
-	assert.Empty(t, p.value("/models/late-1"), "the backup does not know it")
-	p.story.world.Run(time.Minute) // all workers are asked for what they have
-	for _, v := range late {
-		for _, m := range v.Members {
-			names := strings.Join(p.story.hostOf(m.Node).node.FS().Names(), "\n")
-			assert.Contains(t, names, fmt.Sprintf("quarantine/volume-%s.", model.VolumeID(v.Id)),
-				"volume %d on %s is set aside, not deleted", v.Id, m.Node)
-		}
-	}
+	p.scanned()
+	p.requireFound(newer)
 	require.Nil(t, p.put("/models/after", "after", nil).Error)
 	assert.Equal(t, "after", p.value("/models/after"))
 }

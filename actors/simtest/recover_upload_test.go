@@ -32,7 +32,7 @@ func (p *probe) inParts(path string, sent uint64) (file *messages.FileAttributes
 
 func TestStory_ALargeFileWhoseCommitTheJournalHasNotSeenIsUnderLostAndFound(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 1100, Nodes: 3, ArchiveEvery: 2 * time.Second})
-	file, _, id := p.inParts("/models/staged", 5)
+	file, staged, id := p.inParts("/models/staged", 5)
 	p.journaled()
 	// Its commit, and all of another one, come after the journal's end.
 	require.Nil(t, ask[*messages.PutReply](p, gatewayPath,
@@ -43,16 +43,15 @@ func TestStory_ALargeFileWhoseCommitTheJournalHasNotSeenIsUnderLostAndFound(t *t
 	p.story.loseTheLog(t, false)
 	report, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[1], true))
 	require.NoError(t, err)
-	require.Empty(t, report.NotFound)
 	p.comeBack(p.story.hosts[1])
 	assert.Empty(t, p.value("/models/staged"))
 	assert.Empty(t, p.value("/models/late"))
-	staged, parts := "", 0
-	for _, path := range p.lostAndFound() {
-		switch {
-		case strings.HasPrefix(path, fmt.Sprintf("/lost+found/%d/models/staged~", report.Generation)):
-			staged = path
-		case strings.HasPrefix(path, fmt.Sprintf("/lost+found/%d/models/late~", report.Generation)):
+	for i, original := range []string{"/models/staged", "/models/late"} {
+		content, parts := [][]byte{staged, whole}[i], 0
+		for _, path := range p.lostAndFound() {
+			if !strings.HasPrefix(path, fmt.Sprintf("/lost+found/%d%s~", report.Generation, original)) {
+				continue
+			}
 			parts++
 			r := ask[*messages.StatReply](p, gatewayPath, &messages.Stat{
 				Header: p.header(), Tenant: clientTenant, Path: path,
@@ -63,13 +62,11 @@ func TestStory_ALargeFileWhoseCommitTheJournalHasNotSeenIsUnderLostAndFound(t *t
 				_, err := fmt.Sscanf(path[i:], ".part-%d", &n)
 				require.NoError(t, err)
 			}
-			assert.Equal(t, crcOf(whole[n*2000:(n+1)*2000]), r.Row.Crc32C, "part %d is what was sent", n)
-			assert.Equal(t, "/models/late", r.Row.Meta["original-path"])
+			assert.Equal(t, crcOf(content[n*2000:(n+1)*2000]), r.Row.Crc32C, "part %d is what was sent", n)
+			assert.Equal(t, original, r.Row.Meta["original-path"])
 		}
+		assert.Equal(t, 5, parts, "parts of %s", original)
 	}
-	require.NotEmpty(t, staged, "%v", p.lostAndFound())
-	assert.Equal(t, "value of /models/staged", p.value(staged), "whole, as one file")
-	assert.Equal(t, 5, parts, "piece by piece")
 }
 
 func TestStory_AVolumeThatWasReopenedAfterTheRecoveredStateGoesOn(t *testing.T) {
@@ -79,14 +76,13 @@ func TestStory_AVolumeThatWasReopenedAfterTheRecoveredStateGoesOn(t *testing.T) 
 	// A restart raises the generation of every open volume; the journal does not hear of it.
 	p.host.node.Crash(false)
 	p.waitReady()
-	require.Nil(t, p.put("/models/b", "b", nil).Error)
+	require.Nil(t, p.put("/models/b", "value of /models/b", nil).Error)
 	p.story.loseTheLog(t, false)
-	report, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+	_, err := recovery.Recover(p.story.recoverOptions(p.host, true))
 	require.NoError(t, err)
-	require.Len(t, report.Found, 1, "%v %v", report.Found, report.NotFound)
 	p.comeBack(p.host)
 	assert.Equal(t, "a", p.value("/models/a"))
-	assert.Equal(t, "b", p.value(report.Found[0].Path))
+	p.requireFound([]string{"/models/b"})
 	require.Nil(t, p.put("/models/c", "c", nil).Error)
 	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute), "%v",
 		p.story.unverified())
@@ -141,13 +137,10 @@ func TestStory_ARecoveryKeepsWhatWasWrittenBeforeAVolumeWasReopened(t *testing.T
 		p.waitReady()
 	}
 	p.story.loseTheLog(t, false)
-	report, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+	_, err := recovery.Recover(p.story.recoverOptions(p.host, true))
 	require.NoError(t, err)
-	require.Len(t, report.Found, 2)
 	p.comeBack(p.host)
-	for _, found := range report.Found {
-		assert.Equal(t, "value of "+found.Original, p.value(found.Path))
-	}
+	p.requireFound([]string{"/models/b", "/models/c"})
 	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute))
 	assert.Empty(t, p.story.bad)
 }

@@ -31,6 +31,9 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		return &settled{req: m, absent: true}
 	case state.Broken:
 		return &settled{req: m, absent: true, why: state.Damage}
+	case state.ReplicaGen < m.KeepTailBelow && state.Generation >= m.Generation && state.End > m.SealedEnd:
+		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
+			"the copy of volume %d has records that are newer than the recovered catalog; it is not trimmed", m.Volume)}
 	case state.ReplicaGen > m.ReplicaGen || state.Generation > m.Generation:
 		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
 			"the copy of volume %d is of generation %d and replica generation %d, not %d and %d; it is left alone",

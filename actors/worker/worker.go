@@ -128,6 +128,8 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onReadExtent(ctx, m)
 	case *messages.ReadVolume:
 		w.onReadVolume(ctx, m)
+	case *messages.ScanVolume:
+		w.onScanVolume(ctx, m)
 	case *readDone:
 		w.onReadDone(ctx, m)
 	case *messages.ReadVolumeReply:

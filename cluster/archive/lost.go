@@ -43,3 +43,9 @@ func LostMeta(original string, part uint32) map[string]string {
 func Identical(row *messages.FileRow, bytes uint64, crc, parts uint32) bool {
 	return row != nil && parts <= 1 && row.SizeBytes == bytes && row.Crc32C == crc
 }
+
+// Extends reports whether a copy from before a recovery has more than the row of its volume describes. A copy of an
+// older generation never has: the volume was reopened because its end was not acknowledged.
+func Extends(row *messages.VolumeRow, generation, end uint64) bool {
+	return generation > row.Generation || generation == row.Generation && end > row.SealedEnd
+}

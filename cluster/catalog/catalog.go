@@ -17,7 +17,6 @@ type Catalog struct {
 	applying uint64
 	halted   error
 	batch    bool
-	found    bool   // during ApplyFound
 	knows    uint32 // newest cluster version of this program
 
 	cluster       *messages.ClusterRow // never changed in place; nil before bootstrap
@@ -292,6 +291,8 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 		return c.adoptCopy(k.AdoptCopy)
 	case *messages.Command_AdoptVolume:
 		return c.adoptVolume(e, k.AdoptVolume)
+	case *messages.Command_MarkScanned:
+		return c.markScanned(k.MarkScanned)
 	}
 	c.halt(model.CodeInternal,
 		"entry %d holds a command of kind %T that has no rule here; upgrade this node", e.index, kind)

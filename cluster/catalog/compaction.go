@@ -14,6 +14,8 @@ func (c *Catalog) retireVolume(e entry, retire *messages.RetireVolume) *messages
 		return refused
 	case !validText(retire.Cause, MaxDecisionBytes):
 		return badField("cause")
+	case v.row.AwaitsScan():
+		return refuse("volume_unscanned", "volume", decimal(v.row.Id))
 	case v.row.State == messages.VolumeState_SEALED:
 		v.row.State, v.row.RetiredAt = messages.VolumeState_RETIRING, e.index
 		c.changed(v)
@@ -49,6 +51,7 @@ func (c *Catalog) dropVolume(drop *messages.DropVolume) *messages.CommandResult 
 
 // forgetVolume removes a volume's row and the cached data about it.
 func (c *Catalog) forgetVolume(v *volume) {
+	c.rememberScanned(v.row)
 	v.gone = true
 	c.remove(v.key())
 	delete(c.volumes, v.row.Id)

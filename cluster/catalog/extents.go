@@ -50,7 +50,7 @@ func (c *Catalog) checkExtents(extents []*messages.Extent, tier uint32) (held ui
 		if tier == 0 {
 			tier = v.row.Tier
 		}
-		if refused := checkExtent(v.row, e, tier); refused != nil && (!c.found || !beforeReopening(v.row, e, tier)) {
+		if refused := checkExtent(v.row, e, tier); refused != nil {
 			return 0, refused
 		}
 		held += e.BodyBytes

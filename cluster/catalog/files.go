@@ -39,6 +39,9 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 	if known := c.repeated(e, file); known != nil {
 		return known
 	}
+	if put.FoundFor != nil {
+		return c.putFound(e, put)
+	}
 	key := fileKey(file.Tenant, file.Path)
 	old := c.fileAt(key)
 	if refused := c.checkReplace(file, old, 0); refused != nil {

@@ -169,7 +169,7 @@ func (c *Catalog) addLive(r record, sign int64) {
 		return
 	}
 	v.row.LiveBytes += sign * int64(r.bytes)
-	v.row.CommittedEnd = max(v.row.CommittedEnd, r.offset+r.bytes)
+	c.noteCommitted(v.row, r)
 	if v.row.EmptiedAt = 0; v.row.LiveBytes == 0 && c.since(upgrade.Pins) {
 		v.row.EmptiedAt = c.applying
 	}

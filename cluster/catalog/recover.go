@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -20,7 +19,8 @@ const MaxRecoveries = 256
 // recoverCatalog starts a new generation of a catalog that was restored or recovered (docs/design.md "Voters"), because
 // workers refuse an older one. It removes the Raft ids and addresses of all workers. Raft ids of the old log mean
 // nothing in the new one. At the old addresses the old cluster may still be alive, and a message of a higher generation
-// would end it. An operator brings each worker to the new generation.
+// would end it. An operator brings each worker to the new generation. The command is never in a log: a recovery applies
+// it and writes a snapshot, so its rules need no cluster version.
 func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *messages.CommandResult {
 	old := c.cluster
 	switch {
@@ -46,6 +46,7 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	row.Brake = nil // it was engaged because of workers of the old generation
 	c.setCluster(row)
 	c.record(e, messages.EventRow_RECOVERED, &event{Number: rec.Generation, Cause: rec.Cause})
+	c.awaitScan(e)
 	for _, id := range c.order {
 		c.unverify(c.volumes[id])
 	}
@@ -54,23 +55,22 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	for i, node := range nodes {
 		next := proto.CloneOf(rows[i])
 		next.RaftId, next.Address, next.ChangedAt = 0, "", e.index
+		next.MaxClusterVersion = uint64(c.knows) // so that the recovery can raise the cluster version
 		c.setWorker(node, next)
 	}
 	// The founder replaces an earlier worker, so the licence is not checked.
 	if rec.Founder != "" && c.workers[rec.Founder] == nil {
 		c.setWorker(rec.Founder, &messages.WorkerRow{
 			State: messages.WorkerState_HEALTHY, RegisteredAt: e.index, ChangedAt: e.index,
+			MaxClusterVersion: uint64(c.knows),
 		})
 	}
 	return &messages.CommandResult{Version: e.index}
 }
 
-// unverify marks all copies of a sealed volume as not verified. They may have changed since the recovered state, so the
+// unverify marks all copies of a volume as not verified. They may have changed since the recovered state, so the
 // workers must report them again.
 func (c *Catalog) unverify(v *volume) {
-	if v.row.State == messages.VolumeState_OPEN {
-		return // sealing it will look at what its members have
-	}
 	for _, m := range v.row.Members {
 		m.Verified, m.Job = false, 0
 	}
@@ -132,80 +132,6 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	return volumeResult(row)
 }
 
-// adoptVolume creates the row of a volume that was created after the recovered state. Its length is that of its longest
-// copy. No file refers to it yet.
-func (c *Catalog) adoptVolume(e entry, adopt *messages.AdoptVolume) *messages.CommandResult {
-	if v := c.volumes[adopt.GetVolume()]; v != nil {
-		return c.followVolume(v, adopt)
-	}
-	field := ""
-	switch {
-	case adopt.GetVolume() >= c.cluster.NextVolume || !MayBeData(c.cluster, adopt.Volume) ||
-		len(c.order) > 0 && adopt.Volume < c.order[len(c.order)-1]:
-		field = "volume"
-	case !validTier(adopt.Tier):
-		field = "tier"
-	case adopt.Generation == 0:
-		field = "generation"
-	case adopt.End > MaxVolumeBytes:
-		field = "end"
-	case len(adopt.Copies) == 0 || len(adopt.Copies) > MaxReplicas || !c.validCopies(adopt.Copies):
-		field = "copies"
-	case !validText(adopt.Cause, MaxDecisionBytes):
-		field = "cause"
-	}
-	if field != "" {
-		return badField(field)
-	}
-	row := &messages.VolumeRow{
-		Id: adopt.Volume, Tier: adopt.Tier, State: messages.VolumeState_SEALED, Generation: adopt.Generation,
-		GenerationStart: adopt.GenerationStart, SealedEnd: adopt.End, Decision: adopt.Cause, CreatedAt: e.index,
-		SealedUnixMs: e.cmd.ProposedUnixMs,
-	}
-	for _, ref := range adopt.Copies {
-		row.Members = append(row.Members, &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen})
-	}
-	v := &volume{row: row}
-	c.addVolume(v)
-	c.touch(v)
-	return volumeResult(row)
-}
-
-// followVolume raises the generation of an open volume with one member to that of the member's file: the volume was
-// reopened after the recovered state.
-func (c *Catalog) followVolume(v *volume, adopt *messages.AdoptVolume) *messages.CommandResult {
-	row := v.row
-	switch {
-	case row.State != messages.VolumeState_OPEN:
-		return refuseState(row)
-	case len(row.Members) != 1:
-		return refuse("many_members", "volume", decimal(row.Id), "members", decimal(uint64(len(row.Members))))
-	case adopt.Generation <= row.Generation || adopt.GenerationStart < row.CommittedEnd:
-		return refuse("stale_generation", "volume", decimal(row.Id), "generation", decimal(row.Generation),
-			"state", stateName(row.State))
-	}
-	row.Generation, row.GenerationStart = adopt.Generation, adopt.GenerationStart
-	c.changed(v)
-	return volumeResult(row)
-}
-
-// validCopies reports whether the copies are on different nodes that the cluster can use, and are from before the
-// recovery.
-func (c *Catalog) validCopies(refs []*messages.MemberRef) bool {
-	for i, ref := range refs {
-		twice := slices.ContainsFunc(refs[:i], func(other *messages.MemberRef) bool {
-			return other.GetNode() == ref.GetNode()
-		})
-		if twice || !validName(ref.GetNode()) || ref.ReplicaGen == 0 || ref.ReplicaGen >= c.cluster.AdoptBelow {
-			return false
-		}
-		if w := c.workers[ref.Node]; w.GetState() == messages.WorkerState_LEFT {
-			return false
-		}
-	}
-	return true
-}
-
 // checkOwner refuses a tenant that cannot have files. The system's own tenant can, but no client can name it
 // (model.CheckTenant).
 func checkOwner(tenant string) error {
@@ -213,39 +139,4 @@ func checkOwner(tenant string) error {
 		return nil
 	}
 	return model.CheckTenant(tenant)
-}
-
-// OpenUpload is an upload that is under way.
-type OpenUpload struct {
-	ID, Session   uint64
-	Tenant        string
-	Extents, Size uint64
-	Tier          uint32
-}
-
-// Uploads returns the uploads under way, oldest first.
-func (c *Catalog) Uploads() (out []OpenUpload) {
-	for _, id := range slices.Sorted(maps.Keys(c.uploads)) {
-		u := c.uploads[id]
-		out = append(out, OpenUpload{
-			ID: id, Session: u.row.Session, Tenant: u.row.Tenant, Extents: u.row.Extents,
-			Size: u.row.SizeBytes, Tier: u.tier,
-		})
-	}
-	return out
-}
-
-// ApplyFound is Apply for a command whose records a recovery has just read from disk. They may lie before the point
-// where their volume was last reopened. Apply refuses those, because a late commit could name bytes that were lost.
-func (c *Catalog) ApplyFound(index uint64, cmd *messages.Command) (*messages.CommandResult, error) {
-	c.found = true
-	defer func() { c.found = false }()
-	return c.Apply(index, cmd)
-}
-
-// beforeReopening reports whether an extent lies in what a volume of this tier has kept of its earlier generations.
-func beforeReopening(row *messages.VolumeRow, e *messages.Extent, tier uint32) bool {
-	end := e.Offset + e.RecordBytes
-	kept := row.State == messages.VolumeState_OPEN || row.State == messages.VolumeState_SEALED && end <= row.SealedEnd
-	return kept && row.Tier == tier && e.Generation <= row.Generation && end <= row.GenerationStart
 }

@@ -27,10 +27,6 @@ func adoptCopy(volume uint64, node string, replicaGen uint64) *messages.Command 
 	}
 }
 
-func adoptVolume(m *messages.AdoptVolume) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: m}}
-}
-
 func TestRecovery_RaisesTheGenerationAndMovesEveryCounterOn(t *testing.T) {
 	r, volume := sealedRig(t)
 	before := r.c.Cluster()
@@ -97,66 +93,6 @@ func TestRecovery_AdoptsACopyThatAMoveBroughtThereAfterTheRecoveredState(t *test
 	assert.Empty(t, r.c.Verify())
 }
 
-func TestRecovery_AVolumeOfTheLifeBeforeIsEnteredAndFilesCanNameIt(t *testing.T) {
-	r, volume := sealedRig(t)
-	unknown := &messages.AdoptVolume{
-		Volume: volume + 5, Tier: 1, Generation: 1, End: 4096,
-		Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: 50}},
-	}
-	r.refuses(model.CodeInvalidArgument, adoptVolume(unknown))
-	r.mustDo(recoverTo(2))
-	r.mustDo(adoptVolume(unknown))
-	row := r.volume(volume + 5)
-	assert.Equal(t, messages.VolumeState_SEALED, row.State)
-	assert.EqualValues(t, 4096, row.SealedEnd)
-	assert.Equal(t, []string{"w-1?"}, r.members(volume+5))
-	found := putFile(&messages.PutFile{File: file("/lost+found/a", 10), Extents: []*messages.Extent{
-		{Volume: volume + 5, Generation: 1, Offset: 100, RecordBytes: 90, BodyBytes: 10},
-	}})
-	r.mustDo(found)
-	assert.Empty(t, r.c.Verify())
-	for name, m := range map[string]*messages.AdoptVolume{
-		"below one that is there": {Volume: volume + 4, Tier: 1, Generation: 1, Copies: unknown.Copies},
-		"a number of this life": {Volume: r.c.Cluster().NextVolume, Tier: 1, Generation: 1,
-			Copies: unknown.Copies},
-		"nobody has it": {Volume: volume + 6, Tier: 1, Generation: 1},
-		"a copy made in this life": {Volume: volume + 6, Tier: 1, Generation: 1,
-			Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: r.c.Cluster().AdoptBelow}}},
-		"twice on one node": {Volume: volume + 6, Tier: 1, Generation: 1,
-			Copies: []*messages.MemberRef{{Node: "w-1", ReplicaGen: 5}, {Node: "w-1", ReplicaGen: 6}}},
-		"of no tier":       {Volume: volume + 6, Tier: 9, Generation: 1, Copies: unknown.Copies},
-		"of no generation": {Volume: volume + 6, Tier: 1, Copies: unknown.Copies},
-		"longer than a volume can be": {Volume: volume + 6, Tier: 1, Generation: 1, End: 1 << 60,
-			Copies: unknown.Copies},
-	} {
-		t.Run(name, func(t *testing.T) { r.refuses(model.CodeInvalidArgument, adoptVolume(m)) })
-	}
-}
-
-func TestRecovery_AReopenedVolumeFollowsTheGenerationOfItsFile(t *testing.T) {
-	r, sealed := sealedRig(t)
-	open := r.mustDo(createVolume(model.TierRebuildable, "w-1")).Id
-	r.mustDo(recoverTo(2))
-	follow := func(volume, generation, start uint64) *messages.Command {
-		return adoptVolume(&messages.AdoptVolume{
-			Volume: volume, Tier: 3, Generation: generation, GenerationStart: start, End: start,
-		})
-	}
-	r.refuses(model.CodeConflict, follow(sealed, 4, 400))
-	r.refuses(model.CodeConflict, follow(open, 1, 400))
-	r.mustDo(follow(open, 4, 400))
-	assert.EqualValues(t, 4, r.volume(open).Generation)
-	assert.EqualValues(t, 400, r.volume(open).GenerationStart)
-	// A sealed one follows the only copy there is.
-	r.mustDo(seal(open, 4, 400))
-	member := r.volume(open).Members[0]
-	later := adoptCopy(open, "w-1", member.ReplicaGen)
-	later.GetAdoptCopy().Generation, later.GetAdoptCopy().CopyGeneration = 4, 6
-	r.mustDo(later)
-	assert.EqualValues(t, 6, r.volume(open).Generation)
-	assert.Empty(t, r.c.Verify())
-}
-
 func TestSystemTenant_HasFilesAndIsLeftOutOfTheTotals(t *testing.T) {
 	r, volume := sealedRig(t)
 	own := file("/journal/1", 10)
@@ -173,23 +109,4 @@ func TestSystemTenant_HasFilesAndIsLeftOutOfTheTotals(t *testing.T) {
 	assert.Empty(t, differences)
 	assert.Empty(t, r.c.Verify())
 	assert.Error(t, model.CheckTenant(model.SystemTenant), "no client can name it")
-}
-
-func TestApplyFound_TakesOnlyWhatAReopenedVolumeHasKept(t *testing.T) {
-	for name, change := range map[string]func(*messages.PutFile){
-		"kept":               func(*messages.PutFile) {},
-		"cut off":            func(p *messages.PutFile) { p.Extents[0].Offset++ },
-		"a later generation": func(p *messages.PutFile) { p.Extents[0].Generation = 3 },
-		"another tier":       func(p *messages.PutFile) { p.File.Tier = 2 },
-	} {
-		r := newRig(t)
-		late, found := r.put("/late", 10), r.put("/found", 10)
-		r.mustDo(reopen(1, 1, r.ends[1]))
-		change(found.GetPutFile())
-		r.index++
-		res, err := r.c.ApplyFound(r.index, found)
-		require.NoError(t, err)
-		assert.Equal(t, name == "kept", res.Code == "", "%s: %s", name, res.Message)
-		r.refuses(model.CodeVolumeSealed, late)
-	}
 }

@@ -137,6 +137,8 @@ var refusals = map[reason]refusal{
 	"settings_version": {model.CodePreconditionFailed,
 		"the settings are at version {version}; read them again and repeat the change"},
 	"pattern_taken": {model.CodeConflict, "{pattern} belongs to tier {tier}; take it away there first"},
+	"volume_unscanned": {model.CodeConflict,
+		"volume {volume} may hold records that are newer than the recovered catalog; it must be scanned first"},
 	"volume_named": {model.CodeConflict,
 		"volume {volume} still holds {live_bytes} bytes that are in use"},
 	"not_retiring": {model.CodeConflict,

@@ -28,6 +28,8 @@ func (a *audit) row(key, value string) {
 		a.manifestRow(key, rest, value)
 	case prefixExpired:
 		a.decode(key, value, &messages.ExpiredRow{})
+	case prefixScanned:
+		a.decode(key, value, &messages.VolumeRow{})
 	case prefixEvent:
 		a.eventRow(key, value)
 	case prefixGarbage:

@@ -46,10 +46,11 @@ func (c *Catalog) changed(v *volume) {
 	c.touch(v)
 }
 
-// addVolume adds a volume to the cache. Volumes must be added in the order of their ids.
+// addVolume adds a volume to the cache.
 func (c *Catalog) addVolume(v *volume) {
 	c.volumes[v.row.Id] = v
-	c.order = append(c.order, v.row.Id)
+	at, _ := slices.BinarySearch(c.order, v.row.Id)
+	c.order = slices.Insert(c.order, at, v.row.Id)
 	for _, lost := range v.row.Lost {
 		c.lostAt = max(c.lostAt, lost.LoggedAt)
 	}

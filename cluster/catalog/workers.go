@@ -304,7 +304,8 @@ func (c *Catalog) verifyMember(verify *messages.VerifyMember) *messages.CommandR
 		return refuse("no_member", "volume", decimal(row.Id), "node", verify.Node)
 	case len(verify.Digest) == 0 || len(verify.Digest) > MaxNameBytes:
 		return badField("digest")
-	case len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest):
+	case len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest),
+		row.Recovered && verify.End < row.SealedEnd: // a longer copy has extended the volume meanwhile
 		return refuse("digest_mismatch", "volume", decimal(row.Id), "node", verify.Node)
 	}
 	row.Digest = slices.Clone(verify.Digest)

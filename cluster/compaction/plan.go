@@ -38,6 +38,7 @@ type Choice struct {
 func Plan(
 	rows []*messages.VolumeRow, settings *messages.Settings, short func(node string) bool,
 ) (choices []Choice, blockers []string) {
+	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
 		short: short,

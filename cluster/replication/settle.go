@@ -22,7 +22,7 @@ func (p *planner) settleAll(v *volume) {
 }
 
 func (p *planner) settle(v *volume, m *messages.VolumeMember) {
-	if m.Node == v.removed {
+	if m.Node == v.removed || m.Unreported {
 		return
 	}
 	key, why := p.jobOf(m), "its copy is not known to be whole"

@@ -37,6 +37,7 @@ var (
 	AuditFailing        = declare("audit_failing", Warning, "")
 	PeerUnreachable     = declare("peer_unreachable", Warning, "")
 	AddressConflict     = declare("address_conflict", Critical, "tiercel server --help")
+	RecoveryScan        = declare("recovery_scan", Warning, "tiercel workers")
 	LogGivenUp          = declare("log_given_up", Info, "")
 	ChangesRedone       = declare("changes_redone", Warning, "")
 	Other               = declare("other", Warning, "")

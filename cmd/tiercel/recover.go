@@ -25,29 +25,22 @@ While it runs, a cluster writes checkpoints of its catalog and a journal of all 
 volumes of tier 1 ('tiercel status' says how far behind they are at most, usually seconds).
 recover looks for them in the volumes of the directories it is given, puts the catalog
 together, and makes the first directory the only voter of a new log, one generation higher.
-Deletes and renames hold as far as the journal goes. Content that was stored later is named
-under /lost+found/<generation>/, with its old path in the name and in X-Meta-Original-Path;
-never under the old path. Content with the same size and checksum as the file at its path is
-skipped as a repeated put.
+A single node whose log has lost its end is recovered the same way; the rest of its log is used.
 
-Found content that exceeds its tenant's quota would be lost at the next compaction. In that
-case recover --yes refuses and changes nothing. Either remove the quota with --no-quota
-TENANT (you can set it again afterwards, even below the usage), or accept the loss with
---leave-out. If content was left out or cannot be read, --yes exits with status 1.
+Deletes and renames hold as far as the journal goes. When the cluster runs again, it scans the
+volumes of each worker that joins, and stores later content under /lost+found/<generation>/,
+with its old path in the name and in X-Meta-Original-Path, even beyond a tenant's quota.
+'tiercel status' warns until the scan is complete.
 
 Stop every node first: a node that still runs stops for good when it meets the recovered
 cluster. The recovered node does not contact the others; they join it. Name as many
 directories as you can reach from one machine: the journal is spread over volumes on several
-workers, and only content that lies in one of these directories comes under /lost+found.
-Without --yes nothing is changed: it says what would happen, so that you can try several
-sets of directories and choose the most complete result. The status is then 0 when --yes
-would do it, 1 when it would refuse.
+workers. Without --yes nothing is changed: it says what would happen, so that you can try
+several sets of directories. The status is then 0 when --yes would do it, 1 when it would refuse.
 
 From a machine whose directory you cannot name, carry the pieces of checkpoint and journal
 over: 'tiercel recover --data-dir DIR --export FILE' there changes nothing, and --import
-FILE here reads them. Later content that only that machine holds does not come under
-/lost+found: volumes that the catalog does not know are set aside in quarantine/ there, and
-later content in known volumes is lost when they are compacted.
+FILE here reads them.
 
 Afterwards start the first node, then the others with --join. Workers that never voted
 need no more than that. On a machine whose directory you could not name, run
@@ -68,8 +61,7 @@ func (a *app) recoverCommand() *command {
 		dirs            []string
 		catalog, output string
 		worker, discard bool
-		yes, leaveOut   bool
-		unlimited       []string
+		yes             bool
 		export          string
 		imports         []string
 	)
@@ -88,10 +80,7 @@ func (a *app) recoverCommand() *command {
 			if err := recoverModes(worker, export, yes, imports, catalog); err != nil {
 				return err
 			}
-			opt := recovery.Options{
-				DiscardLog: discard, Unlimited: unlimited, LeaveOut: leaveOut, Random: rand.Reader,
-				Now: time.Now(), Apply: yes,
-			}
+			opt := recovery.Options{DiscardLog: discard, Random: rand.Reader, Now: time.Now(), Apply: yes}
 			if err := addDirs(&opt, dirs); err != nil {
 				return err
 			}
@@ -112,14 +101,7 @@ func (a *app) recoverCommand() *command {
 					return err
 				}
 			}
-			if failed != nil {
-				return failed
-			}
-			if n := len(report.NotFound); yes && n > 0 {
-				return model.Errorf(model.CodeCorrupt, "recover",
-					"the cluster is recovered, without %s of content that were found: see above", counted(n, "piece"))
-			}
-			return nil
+			return failed
 		},
 	}
 	flags := cmd.Flags()
@@ -131,9 +113,6 @@ func (a *app) recoverCommand() *command {
 		"read pieces from this `FILE` of another machine; may be given several times")
 	flags.BoolVar(&worker, "worker", false,
 		"only make workers of the directories: the cluster goes on without their logs, or was recovered elsewhere")
-	flags.StringArrayVar(&unlimited, "no-quota", nil,
-		"take the limit of this `TENANT` away, so that its found content fits; may be given several times")
-	flags.BoolVar(&leaveOut, "leave-out", false, "recover although content that was found would not be kept")
 	flags.BoolVar(&discard, "discard-log", false, "set a log aside although it can be read to its end")
 	flags.BoolVar(&yes, "yes", false, "confirm that every node of the cluster is stopped, and recover")
 	addOutput(flags, &output)

@@ -76,19 +76,7 @@ func (a *app) reportCatalog(r *recovery.Report, row func(name, format string, ar
 			row("", "and the changes after the end of the journal would be kept")
 		}
 	}
-	for _, f := range r.Found[:min(shownFound, len(r.Found))] {
-		row("lost+found", "%s: %s", f.Tenant, f.Path)
-	}
-	if more := len(r.Found) - shownFound; more > 0 {
-		row("lost+found", "and %d more; --output json has all of them", more)
-	}
-	if r.Identical > 0 {
-		row("identical", "%s not put there: a repeated put stored the same content at the path",
-			counted(int(r.Identical), "record"))
-	}
-	for _, f := range r.NotFound {
-		row("not kept", "%s: %s, %d bytes: %s", f.Tenant, f.Original, f.Bytes, f.Reason)
-	}
+	row("newer", "content goes to /lost+found/%d/ when its workers have joined", r.Generation)
 }
 
 // countedFiles formats the file counts of a data directory. own counts the checkpoints and the journal.
@@ -119,9 +107,6 @@ func dirNames(dirs []recovery.DirReport) string {
 	}
 	return strings.Join(all[:len(all)-1], ", ") + " and " + all[len(all)-1] + " (in any order)"
 }
-
-// shownFound is how many files under /lost+found a person is shown.
-const shownFound = 20
 
 // neverAgain is the last step wherever workers of the catalog may be gone.
 const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers remove WORKER'. " +

@@ -32,8 +32,9 @@ backup FILE, one generation higher. Then:
    to give up the data that only they hold. New, empty nodes may join at any time.
 
 The catalog is as it was when the backup was made. For later changes this means:
-- files written later are not in it; their volumes are set aside in quarantine/ of the
-  workers, never deleted ('tiercel recover --catalog FILE' finds them by the journal);
+- files written later go to /lost+found/<generation>/ when their workers have joined, even
+  beyond a tenant's quota. 'tiercel status' warns until then. If you can reach the old
+  directories, 'tiercel recover --catalog FILE' also replays the journal, which keeps paths;
 - files deleted or moved later are there again, under their old names. If their content
   is gone from every worker they are listed, and reading one answers 503, naming the
   workers that should have it, or 500 when it is known to be lost: never other bytes.

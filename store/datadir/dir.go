@@ -30,6 +30,7 @@ type Dir struct {
 
 	mu   sync.Mutex // held during writes
 	lock io.Closer
+	mark logMark
 
 	nodeMu sync.Mutex // guards node; never held during writes, because actors call Identity
 	node   NodeFile   // as it is on disk
@@ -264,6 +265,7 @@ func (d *Dir) Close() error {
 	if d.lock == nil {
 		return nil
 	}
+	d.mark.close()
 	err := d.lock.Close()
 	d.lock = nil
 	return err

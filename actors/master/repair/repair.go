@@ -47,6 +47,7 @@ type Repair struct {
 	creating         map[replication.JobKey]time.Time
 	tallies          map[uint64]*tally // by job
 	sweeps           map[string]*sweep // by node
+	scans            map[uint64]*scan  // by volume
 	scrubs           map[uint64]map[string]*messages.ScrubCopiesReply
 	operatorRequests []operatorRequest // of operators, that wait for the catalog
 	inDebt           [3]time.Time      // since when each tier has lacked copies
@@ -109,7 +110,7 @@ func New(cfg Config) *Repair {
 		copies: make(map[replication.Copy]*copying), failed: make(map[replication.Copy]*failure),
 		verified: make(map[replication.Copy]verifiedCopy), changing: make(map[uint64]time.Time),
 		creating: make(map[replication.JobKey]time.Time), tallies: make(map[uint64]*tally),
-		sweeps: make(map[string]*sweep),
+		sweeps: make(map[string]*sweep), scans: make(map[uint64]*scan),
 		scrubs: make(map[uint64]map[string]*messages.ScrubCopiesReply), budgets: make(map[uint64]pace.Bucket),
 		waiting: make(map[bandwidthKey]bool), unread: make(map[uint64][]unreadFile),
 	}
@@ -142,6 +143,8 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.onDamaged(ctx, m)
 	case *messages.ReportVolumesReply:
 		r.onReport(ctx, m)
+	case *messages.ScanVolumeReply:
+		r.onScanned(ctx, m)
 	case *messages.DropCopyReply:
 		r.onDropped(ctx, m)
 	case *messages.AskBandwidth:
@@ -203,6 +206,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	r.repeatOrders(ctx)
 	r.sweepCopies(ctx)
+	r.scanVolumes(ctx)
 	r.driveScrubs(ctx)
 	r.answerRequests(ctx)
 }

@@ -68,6 +68,8 @@ func (r *Repair) changeMembers(
 			if remove != nil {
 				delete(r.copies, replication.Copy{Volume: volume, Node: remove.Node})
 				r.behind[remove.Node] = reportsBehind
+			}
+			if remove != nil && !remove.Unreported { // an unreported copy may be the longest; the sweep decides
 				r.drop(ctx, remove.Node, volume, remove.ReplicaGen, false, s.Why)
 			}
 			r.readCatalog(ctx)
@@ -112,6 +114,9 @@ func (r *Repair) order(ctx *runtime.Context, row *messages.VolumeRow, m *message
 		Replace: m.Damaged,
 	}
 	order.Sources = r.sources(row, m.Node)
+	if row.Recovered {
+		order.KeepTailBelow = r.cluster().AdoptBelow
+	}
 	ctx.Request(to, order)
 }
 
@@ -165,6 +170,7 @@ func (r *Repair) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) 
 	}
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
 		Volume: m.Volume, Generation: m.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: m.Digest,
+		End: m.End,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		switch err := o.Result.Err("verify a copy"); {
 		case err != nil:

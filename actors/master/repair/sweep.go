@@ -101,12 +101,14 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 // reports, so a copy that is no member, or whose volume was dropped, can be deleted. A copy or volume that this log
 // never created may be newer than the rows, so it is adopted or set aside, never deleted.
 func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
+	r.reportAbsent(ctx, node, s)
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
 		report, row := s.reports[id], r.rows[id]
 		m := row.MemberOn(node)
 		unknown := !catalog.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
+		case r.adoptRecovered(ctx, node, row, report, unknown):
 		case r.adopt(ctx, node, row, m, report):
 		case row == nil && catalog.MayBeData(r.cluster(), id):
 			r.drop(ctx, node, id, report.ReplicaGen, true,

@@ -148,7 +148,6 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 	require.Contains(t, out, fmt.Sprintf("%d of 1 tenant with", len(want)))
 	out, err = runVerb(t, append([]string{"recover", "--yes"}, dirs...)...)
 	require.NoError(t, err, out)
-	require.NotContains(t, out, "lost+found")
 	require.Contains(t, out, "1. start "+c.Nodes[0].Dir()+" first")
 	require.Contains(t, out,
 		"2. when it is ready, start "+c.Nodes[1].Dir()+" and "+c.Nodes[2].Dir()+" (in any order) with --join HOST:PORT")
@@ -208,6 +207,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	require.NoError(t, err, out)
 	requireConverged(t, c, load)
 	change(t, c.Nodes[0], "later")
+	later := contents(t, c.Nodes[0])
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
@@ -265,12 +265,26 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	for _, old := range c.Nodes[:3] {
 		require.NoError(t, old.WaitReady(procs.Timeout), "%s", c.Logs(30))
 	}
+	require.True(t, procs.Until(procs.Timeout, func() bool {
+		var s statusOf
+		return c.Get(n, "/cluster/status", &s) == nil && !strings.Contains(fmt.Sprint(s.Warnings), "/lost+found")
+	}), "the scan does not end: %s", c.Logs(30))
 	got := contents(t, c.Nodes[0])
 	for path, sum := range want {
 		assert.Equal(t, sum, got[path], path)
 	}
-	for path := range got {
-		assert.NotContains(t, path, "later")
+	found := make(map[string]bool)
+	for path, sum := range got {
+		if strings.HasPrefix(path, "/lost+found/") {
+			found[sum] = true
+		} else {
+			assert.NotContains(t, path, "later")
+		}
+	}
+	for path, sum := range later {
+		if strings.Contains(path, "later") && path != "/models/later-0" { // that one is found in parts
+			assert.True(t, found[sum], "%s is not under /lost+found", path)
+		}
 	}
 	putFile(t, c.Nodes[2], "/models/after", "after")
 	requireFile(t, n, "/models/after", "after")

@@ -153,7 +153,10 @@ func unjournaled(
 func requireFound(t *testing.T, s *server, late map[string]string) {
 	t.Helper()
 	var listing struct{ Files []struct{ Path string } }
-	require.NoError(t, json.Unmarshal(s.must(t, http.MethodGet, "/files?prefix=/lost%2Bfound/", ""), &listing))
+	require.True(t, procs.Until(procs.Timeout, func() bool {
+		require.NoError(t, json.Unmarshal(s.must(t, http.MethodGet, "/files?prefix=/lost%2Bfound/", ""), &listing))
+		return len(listing.Files) >= len(late)
+	}), "%v", listing.Files)
 	for path, content := range late {
 		found := ""
 		for _, f := range listing.Files {
@@ -184,28 +187,38 @@ func TestRecover_KeepsWhatWasNotJournaledAtEveryLevel(t *testing.T) {
 	}
 }
 
-func TestRecover_WhatDoesNotFitALimitIsLeftOutOnlyWhenToldSo(t *testing.T) {
+func TestRecover_KeepsWhatDoesNotFitALimit(t *testing.T) {
 	dir, late := unjournaled(t, start, func(s *server) {
 		s.must(t, http.MethodPost, "/quotas", `{"tenant":"default","limit_bytes":10000}`)
 		s.must(t, http.MethodPut, "/files/models/full", strings.Repeat("x", 7000))
 	}, func(s *server) { s.must(t, http.MethodDelete, "/files/models/full", "") })
 	// The delete was not journaled, so the limit leaves no room for all that came after it.
-	for _, more := range [][]string{{}, {"--yes"}} {
-		out, err := runVerb(t, append([]string{"recover", "--data-dir", dir}, more...)...)
-		require.Error(t, err, "a plan fails as what it plans would")
-		require.Contains(t, out, "nothing was changed: ")
-		require.Contains(t, out, "--no-quota default", "%s", out)
-		require.NotContains(t, out, "repeat with --yes")
-	}
-	for _, way := range [][]string{{"--no-quota", "default"}, {"--leave-out"}} {
-		out, err := runVerb(t, append([]string{"recover", "--data-dir", dir}, way...)...)
-		require.NoError(t, err, "it can be done: %s", out)
-		require.Contains(t, out, "repeat with --yes")
-	}
-	snapshots, globErr := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
-	require.NoError(t, globErr)
-	require.Empty(t, snapshots, "nothing was recovered yet")
-	out, err := runVerb(t, "recover", "--data-dir", dir, "--yes", "--no-quota", "default")
+	out, err := runVerb(t, "recover", "--data-dir", dir, "--yes")
 	require.NoError(t, err, out)
 	requireFound(t, start(t, dir), late)
+}
+
+func TestRecover_ASingleNodeWhoseLogLostItsEndHasItsFilesAgain(t *testing.T) {
+	dir, older := filepath.Join(t.TempDir(), "node"), filepath.Join(t.TempDir(), "log")
+	s := start(t, dir, "--journal-interval", "200ms")
+	s.must(t, http.MethodPut, "/files/models/a", "a")
+	s.kill()
+	require.NoError(t, os.CopyFS(older, os.DirFS(filepath.Join(dir, "log"))))
+	s = start(t, dir, "--journal-interval", "200ms") // a kill alone is no reason to refuse
+	var put struct{ Version uint64 }
+	require.NoError(t, json.Unmarshal(s.must(t, http.MethodPut, "/files/models/b", "b"), &put))
+	require.True(t, procs.Until(procs.Timeout, func() bool { return s.status(t).Archive.Journal >= put.Version }))
+	s.kill()
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "log")))
+	require.NoError(t, os.Rename(older, filepath.Join(dir, "log")))
+
+	out, err := runVerb(t, "fsck", "--data-dir", dir)
+	require.Error(t, err, out)
+	require.Contains(t, out, "`tiercel recover --data-dir DIR --yes`")
+	out, err = runVerb(t, "recover", "--data-dir", dir, "--yes")
+	require.NoError(t, err, out)
+	s = start(t, dir)
+	for _, name := range []string{"a", "b"} {
+		assert.Equal(t, name, string(s.must(t, http.MethodGet, "/files/models/"+name, "")))
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/actors/recovery"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -153,6 +154,11 @@ func (c *check) replay(meta snapshot.Meta) {
 			"it holds entries %d to %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
 			rec.First, rec.Last, meta.Index)})
 		return
+	}
+	if datadir.ReadLogMark(c.fs, c.node) > rec.Last { // an error unless other members of the log have the rest
+		if _, err := recovery.ReadLog(op, c.fs, c.node, true); err != nil {
+			c.damaged(KindLog, err)
+		}
 	}
 	if err := c.applyEntries(w, meta, rec); err != nil {
 		c.damaged(KindLog, err)

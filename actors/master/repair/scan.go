@@ -1,0 +1,153 @@
+package repair
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/archive"
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// This file is the last stage of a recovery or restore: it stores the records that are newer than the recovered catalog
+// under /lost+found. The progress is in the volume rows, so a new master continues it.
+
+// scan is one page of a volume that is being read or stored. It starts over after orderAgain.
+type scan struct {
+	request, from uint64
+	since         time.Time
+}
+
+const (
+	maxScans    = 4 // volumes that are scanned at once
+	scanVersion = 5 // the cluster version that introduced the scan
+)
+
+// predatesRecovery reports whether a copy, which may be nil, was created before the newest recovery.
+func (r *Repair) predatesRecovery(report *messages.VolumeReport) bool {
+	return report.GetReplicaGen() != 0 && report.ReplicaGen < r.cluster().AdoptBelow
+}
+
+// adoptRecovered handles a copy of a volume that may hold records newer than the recovered catalog, and reports whether
+// it did. unknown says that this log never created the copy.
+func (r *Repair) adoptRecovered(
+	ctx *runtime.Context, node string, row *messages.VolumeRow, report *messages.VolumeReport, unknown bool,
+) bool {
+	cluster, m := r.cluster(), row.MemberOn(node)
+	switch {
+	case cluster.ClusterVersion < scanVersion || report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
+		return false
+	case !r.predatesRecovery(report):
+		if row != nil || unknown || report.ReplicaGen == 0 || !catalog.MayBeData(cluster, report.Volume) {
+			return false
+		}
+		r.drop(ctx, node, report.Volume, report.ReplicaGen, false, "its volume was scanned and dropped")
+		return true
+	case row == nil:
+	case row.State == messages.VolumeState_RETIRING:
+		return archive.Extends(row, report.Generation, report.End) // it is adopted once the row is dropped
+	case m != nil && !m.Unreported && !archive.Extends(row, report.Generation, report.End):
+		return false
+	}
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
+		Volume: report.Volume, Tier: report.Tier, Generation: report.Generation, End: report.End,
+		Copies: []*messages.MemberRef{{Node: node, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
+	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		if r.took(ctx, "adopt a volume", o) && !o.Result.Created {
+			r.drop(ctx, node, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
+		}
+	})
+	return true
+}
+
+// reportAbsent records which of the copies that a recovered catalog expects on a worker are not there.
+func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
+	for _, row := range r.status.Volumes {
+		if row.MemberOn(node).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
+			r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
+				Volume: row.Id, Copies: []*messages.MemberRef{{Node: node}},
+			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) { r.took(ctx, "report an absent copy", o) })
+		}
+	}
+}
+
+// scanVolumes requests the next page of volumes with unscanned ranges. It waits for a verified copy, unless all copies
+// are damaged.
+func (r *Repair) scanVolumes(ctx *runtime.Context) {
+	now := ctx.Now()
+	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool { return now.Sub(s.since) > orderAgain })
+	for _, row := range r.status.Volumes {
+		from, below, ok := row.NextUnscanned()
+		if !ok || r.scans[row.Id] != nil || len(r.scans) >= maxScans {
+			continue
+		}
+		damaged := !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
+			return m.Unreported || m.Verified || !m.Damaged && m.Job == 0 && !m.Absent
+		})
+		sources := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
+			return !r.space[m.Node].Present(now) || !m.Verified && (!damaged || !m.Damaged || m.Absent)
+		})
+		if len(sources) == 0 {
+			continue
+		}
+		s := &scan{request: ctx.Rand() | 1, from: from, since: now}
+		r.scans[row.Id] = s
+		source := sources[ctx.Rand()%uint64(len(sources))]
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(source.Node), r.cfg.WorkerPath), &messages.ScanVolume{
+			Header: &messages.Header{Request: s.request}, Volume: row.Id, From: from, Below: below, SkipDamaged: damaged,
+		})
+	}
+}
+
+// onScanned stores the records of a page, and marks the page as scanned once all of them are stored. A record never
+// returns to its old path, because its write may have been refused, or its file deleted or renamed.
+func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
+	s, row := r.scans[m.Volume], r.rows[m.Volume]
+	if s == nil || row == nil || m.Header.GetRequest() != s.request {
+		return
+	}
+	if m.Error != nil {
+		ctx.Log().Warn("a volume could not be scanned", "volume", m.Volume, "error", m.Error.Message)
+		return
+	}
+	if m.Skipped > 0 {
+		ctx.Log().Error("damaged records cannot be stored under /lost+found", "volume", m.Volume, "records", m.Skipped)
+	}
+	s.request, s.since = 0, ctx.Now()
+	left := len(m.Records)
+	if left == 0 {
+		r.markScanned(ctx, s, m)
+	}
+	for _, rec := range m.Records {
+		// TierAsked stays unset, because the tier may not be licensed.
+		file := &messages.FileAttributes{
+			Tenant: rec.Tenant, Tier: row.Tier, SizeBytes: rec.Extent.GetBodyBytes(), Crc32C: rec.Crc32C,
+			Path: archive.LostPath(r.cfg.Generation, rec.Path, row.Id, rec.Extent.GetOffset(), rec.Part),
+			Meta: archive.LostMeta(rec.Path, rec.Part),
+		}
+		r.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
+			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path,
+		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+			if !r.took(ctx, "store a record under /lost+found", o) {
+				return
+			}
+			if left--; left == 0 {
+				r.markScanned(ctx, s, m)
+			}
+		})
+	}
+}
+
+func (r *Repair) markScanned(ctx *runtime.Context, s *scan, m *messages.ScanVolumeReply) {
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_MarkScanned{MarkScanned: &messages.MarkScanned{
+		Volume: m.Volume, From: s.from, Below: m.Below,
+	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		if r.took(ctx, "mark a range as scanned", o) {
+			delete(r.scans, m.Volume)
+			r.readCatalog(ctx)
+		}
+	})
+}

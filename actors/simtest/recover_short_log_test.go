@@ -1,0 +1,46 @@
+package simtest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/recovery"
+)
+
+func TestStory_ASingleNodeWhoseLogLostItsEndRefusesToStartAndIsRecovered(t *testing.T) {
+	for number, dirs := range [][]string{nil, {"log", "snapshots"}} {
+		p := newProbeOf(t, Params{Seed: 1540 + uint64(number), Nodes: 1, Still: true})
+		before := p.putMany("before", 10)
+		old := p.host.copyDisk()
+		journaled := p.putMany("journaled", 20)
+		p.remove(before[0])
+		p.journaled()
+		last := p.putNewer("last", 3, "/models")
+		p.host.turnOff(false)
+		if dirs == nil {
+			require.NoError(t, p.host.cutLog())
+		} else {
+			require.NoError(t, p.host.putBack(old.disk, dirs...))
+		}
+		for range 2 { // the first start must not hide the loss from the second
+			p.host.node.Restart()
+			require.True(t, p.story.world.RunUntil(func() bool { return !p.host.node.Up() }, 10*time.Second),
+				"%v: the node starts without acknowledged changes", dirs)
+			require.ErrorContains(t, p.host.node.Halted(), "`tiercel recover --data-dir DIR --yes`")
+		}
+		p.story.watch = newWatched()
+		_, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+		require.NoError(t, err, "the command that the message names must work")
+		p.comeBack(p.host)
+		p.requireThere(before[1:])
+		p.requireThere(journaled)
+		require.Empty(t, p.value(before[0]))
+		for _, path := range last {
+			if p.value(path) == "" {
+				p.requireFound([]string{path})
+			}
+		}
+	}
+}

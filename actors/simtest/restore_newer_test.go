@@ -1,0 +1,152 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/recovery"
+	"tiercel/store/vfs"
+)
+
+// restore stops all hosts, makes workers of them, and starts a new host from a backup. It returns the stopped hosts.
+func (p *probe) restore(file recovery.Dir) (old []*host) {
+	p.t.Helper()
+	old = slices.Clone(p.story.hosts)
+	for _, h := range old {
+		if !h.gone {
+			h.turnOff(false)
+		}
+	}
+	p.story.watch = newWatched()
+	disk := vfs.NewMemFS(79)
+	_, err := recovery.Restore(recovery.Options{
+		Dirs: []recovery.Dir{{Name: "fresh", FS: disk}}, Backup: file, Random: randomReader{p.story.random},
+		Now: p.story.world.Now(),
+	})
+	require.NoError(p.t, err)
+	opt := p.story.recoverOptions(old[0], true)
+	opt.DiscardLog = true
+	_, err = recovery.AsWorker(opt)
+	require.NoError(p.t, err)
+	p.story.params.Nodes = max(2, p.story.params.Nodes) // a single node does not look for others
+	p.host = p.story.addHostWith(disk)
+	p.waitReady()
+	return old
+}
+
+// putNewer stores files in the given directories, and returns their paths.
+func (p *probe) putNewer(name string, count int, dirs ...string) (paths []string) {
+	p.t.Helper()
+	for n := range count {
+		for _, dir := range dirs {
+			path := fmt.Sprintf("%s/%s-%d", dir, name, n)
+			require.Nil(p.t, p.put(path, "value of "+path, nil).Error)
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// requireFound requires that the content of each path is under /lost+found, and not at the path.
+func (p *probe) requireFound(paths []string) {
+	p.t.Helper()
+	lost := p.lostAndFound()
+	for _, path := range paths {
+		at := slices.IndexFunc(lost, func(f string) bool { return strings.Contains(f, path+"~") })
+		require.GreaterOrEqual(p.t, at, 0, "%s is not under /lost+found: %v", path, lost)
+		assert.Equal(p.t, "value of "+path, p.value(lost[at]))
+		assert.Empty(p.t, p.value(path), "%s came back to its old path", path)
+	}
+}
+
+func TestStory_ARestoreKeepsNewerFilesUnderLostAndFound(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		p := newProbeOf(t, Params{Seed: 1500 + uint64(nodes), Nodes: nodes, Still: true})
+		want := p.mixed(4)
+		file := p.backup()
+		newer := p.putNewer("newer", 40, "/models", "/vectors", "/cache")
+		for _, h := range p.restore(file) {
+			h.turnOn()
+		}
+		p.scanned()
+		p.requireAll(want)
+		p.requireFound(newer)
+		assert.Len(t, p.lostAndFound(), len(newer), "nothing from before the backup")
+		require.Empty(t, p.story.bad)
+	}
+}
+
+// One replica stops early, so its copies are short. It joins first, and the others much later.
+func TestStory_ARestoreKeepsWhatOnlyALateReplicaHas(t *testing.T) {
+	for number := range 3 {
+		p := newProbeOf(t, Params{Seed: 1510 + uint64(number), Nodes: 3, Still: true})
+		p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+		p.host = p.story.master()
+		want := p.mixed(2)
+		file := p.backup()
+		newer := p.putNewer("early", 3, "/models", "/vectors")
+		short := p.story.other(p.host)
+		short.turnOff(false)
+		old := short.copyDisk()
+		short.turnOn()
+		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute))
+		newer = append(newer, p.putNewer("middle", 3, "/models", "/vectors")...)
+		if number > 0 { // its disk lacks the end of volumes that it shares with the others
+			p.story.world.Run(time.Second)
+			file, newer = p.backup(), p.putNewer("before-the-copy", 3, "/models", "/vectors")
+			old = short.copyDisk()
+		}
+		newer = append(newer, p.putNewer("late", 10, "/models", "/vectors")...)
+		short.turnOff(false)
+		require.NoError(t, short.putBack(old.disk, "volumes/t1", "volumes/t2"))
+		others := slices.DeleteFunc(p.restore(file), func(h *host) bool { return h == short })
+		p.story.world.Run(time.Duration(number) * 20 * heartbeatInterval)
+		short.turnOn()
+		p.story.world.Run(30 * heartbeatInterval)
+		for _, h := range others {
+			h.turnOn()
+			p.story.world.Run(2 * time.Second)
+		}
+		p.scanned()
+		p.requireAll(want)
+		p.requireFound(newer)
+		require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute))
+		require.Empty(t, p.story.bad)
+	}
+}
+
+func TestStory_TheScanAfterARestoreSurvivesCrashesAndIgnoresQuotas(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 1520, Nodes: 1, Still: true})
+	want := p.mixed(2)
+	used, _ := p.story.master().catalog.Tenant(clientTenant)
+	p.limit(used.UsedBytes)
+	file := p.backup()
+	p.limit(1 << 40)
+	newer := p.putNewer("newer", 150, "/models", "/vectors")
+	old := p.restore(file)[0]
+	old.turnOn()
+	crashes := 0
+	for files := used.Files; files < used.Files+int64(len(newer)); crashes++ {
+		require.True(t, p.story.world.RunUntil(func() bool {
+			m := p.story.master()
+			return m != nil && m.catalog != nil && m.catalog.Totals().Files > files
+		}, 2*time.Minute), "the scan has stopped at %d files", files)
+		files = p.story.master().catalog.Totals().Files
+		[]*host{p.host, old}[crashes%2].node.Crash(true)
+		p.story.powerCut = true
+	}
+	assert.Greater(t, crashes, 1)
+	p.scanned()
+	delete(want, "/cache/0") // rebuildable
+	delete(want, "/cache/1")
+	p.requireAll(want)
+	p.requireFound(newer)
+	assert.Len(t, p.lostAndFound(), len(newer))
+	require.Empty(t, p.story.bad)
+}

@@ -1,0 +1,67 @@
+package worker
+
+import (
+	"errors"
+	"hash/crc32"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/volume"
+)
+
+// Limits of one page of a scan.
+const (
+	scanPageRecords = 256
+	scanPageBytes   = 16 << 20
+)
+
+var errPageFull = errors.New("the page is full")
+
+// onScanVolume replies with one page of the records in a range of a copy.
+func (w *Worker) onScanVolume(ctx *runtime.Context, m *messages.ScanVolume) {
+	volumes := w.cfg.Volumes
+	w.read(ctx, func() proto.Message {
+		r := &messages.ScanVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Below: m.Below}
+		if err := scan(volumes, m, r); !errors.Is(err, errPageFull) {
+			r.Error = messages.FromError(err)
+		}
+		return r
+	})
+}
+
+// scan adds records to r. It reads their content, because a file needs its checksum.
+func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeReply) error {
+	id, table := model.VolumeID(m.Volume), crc32.MakeTable(crc32.Castagnoli)
+	state, _ := volumes.State(id)
+	if state.End < m.Below && !m.SkipDamaged {
+		return model.Errorf(model.CodeUnavailable, "scan volume", "the copy of volume %d ends at %d", id, state.End)
+	}
+	return volumes.Walk(id, m.From, func(rec volume.Record, at volume.Placed) error {
+		if at.Offset+at.RecordBytes > m.Below {
+			return errPageFull
+		}
+		if len(r.Records) == scanPageRecords || at.Offset > m.From+scanPageBytes {
+			r.Below = at.Offset
+			return errPageFull
+		}
+		if rec.Tenant == model.SystemTenant {
+			return nil
+		}
+		body, err := volumes.ReadBody(id, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
+		if m.SkipDamaged && model.CodeOf(err) == model.CodeCorrupt {
+			r.Skipped++
+			return nil
+		}
+		r.Records = append(r.Records, &messages.ScanVolumeReply_Record{
+			Tenant: rec.Tenant, Path: rec.Path, Part: rec.Part, Crc32C: crc32.Checksum(body, table),
+			Extent: &messages.Extent{
+				Volume: m.Volume, Generation: state.Generation, Offset: at.Offset, RecordBytes: at.RecordBytes,
+				BodyBytes: at.BodyBytes, HeaderCrc32C: at.HeaderCRC,
+			},
+		})
+		return err
+	})
+}

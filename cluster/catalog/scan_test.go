@@ -1,0 +1,107 @@
+package catalog_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+func adoptVolume(volume uint64, node string, replicaGen, end uint64) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
+		Volume: volume, Tier: 1, Generation: min(1, replicaGen), End: end,
+		Copies: []*messages.MemberRef{{Node: node, ReplicaGen: replicaGen}},
+	}}}
+}
+
+func markScanned(volume, from, below uint64) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_MarkScanned{
+		MarkScanned: &messages.MarkScanned{Volume: volume, From: from, Below: below},
+	}}
+}
+
+func retireScanned(volume uint64) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_RetireVolume{
+		RetireVolume: &messages.RetireVolume{Volume: volume, Generation: 1},
+	}}
+}
+
+// putAt stores a record of 100 bytes.
+func putAt(path string, volume, offset uint64) *messages.Command {
+	return putFile(&messages.PutFile{File: file(path, 10), Extents: []*messages.Extent{
+		{Volume: volume, Generation: 1, Offset: offset, RecordBytes: 100, BodyBytes: 10},
+	}})
+}
+
+func (r *rig) unscanned(volume uint64) (out []string) {
+	for _, u := range r.volume(volume).Unscanned {
+		out = append(out, fmt.Sprintf("%d-%d", u.From, u.Below))
+	}
+	return out
+}
+
+func TestScan_CoversOvertakenRecordsAndTheTailOfTheLongestCopy(t *testing.T) {
+	r, _ := sealedRig(t)
+	id := r.mustDo(createVolume(model.TierCritical, "w-1", "w-2", "w-3")).Id
+	for _, offset := range []uint64{32, 432, 232} {
+		r.mustDo(putAt(fmt.Sprint("/", offset), id, offset))
+	}
+	r.mustDo(recoverTo(2))
+	assert.Equal(t, []string{"132-232", "332-432"}, r.unscanned(id), "their commits may have come later")
+	members := r.volume(id).Members
+	r.mustDo(adoptVolume(id, "w-1", members[0].ReplicaGen, 632))
+	r.mustDo(markScanned(id, 0, 632))
+	r.refuses(model.CodeConflict, retireScanned(id)) // two copies are not reported
+	r.mustDo(adoptVolume(id, "w-2", members[1].ReplicaGen, 832))
+	r.mustDo(adoptVolume(id, "w-3", 0, 0))
+	assert.Equal(t, []string{"632-832"}, r.unscanned(id))
+	r.refuses(model.CodeConflict, retireScanned(id))
+	verify := &messages.VerifyMember{
+		Volume: id, Generation: 1, Node: "w-1", ReplicaGen: members[0].ReplicaGen, Digest: []byte("short"), End: 632,
+	}
+	require.NotEmpty(t, r.do(&messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: verify}}).Code,
+		"the digest of a shorter copy must not become that of the volume")
+	r.mustDo(markScanned(id, 632, 832))
+	r.mustDo(retireScanned(id))
+	assert.Empty(t, r.c.Verify())
+}
+
+func TestScan_ALateCopyOfADroppedVolumeAddsOnlyWhatIsNew(t *testing.T) {
+	r, sealed := sealedRig(t)
+	id := sealed + 5
+	r.refuses(model.CodeInvalidArgument, adoptVolume(id, "w-1", 50, 232))
+	r.mustDo(recoverTo(2))
+	r.refuses(model.CodeInvalidArgument, adoptVolume(id, "w-1", r.c.Cluster().AdoptBelow, 232))
+	r.mustDo(adoptVolume(id+1, "w-1", 52, 232))
+	r.mustDo(adoptVolume(id, "w-1", 50, 232))
+	assert.Equal(t, []string{"0-232"}, r.unscanned(id))
+	r.mustDo(markScanned(id, 0, 232))
+	r.mustDo(retireScanned(id))
+	r.mustDo(&messages.Command{Kind: &messages.Command_DropVolume{
+		DropVolume: &messages.DropVolume{Volume: id, Generation: 1},
+	}})
+	assert.False(t, r.mustDo(adoptVolume(id, "w-2", 51, 232)).Created, "all of it was scanned")
+	assert.True(t, r.mustDo(adoptVolume(id, "w-2", 51, 332)).Created)
+	assert.Equal(t, []string{"232-332"}, r.unscanned(id))
+	assert.Empty(t, r.c.Verify())
+}
+
+func TestScan_AFoundRecordIsStoredOnceAndOnlyFromWithinItsVolume(t *testing.T) {
+	r, sealed := sealedRig(t)
+	r.mustDo(recoverTo(2))
+	r.mustDo(adoptVolume(sealed+1, "w-1", 50, 232))
+	found := func(offset uint64) *messages.Command {
+		cmd := putAt("/lost+found/a", sealed+1, offset)
+		cmd.GetPutFile().FoundFor = new(string)
+		return cmd
+	}
+	r.refuses(model.CodeInvalidArgument, found(133))
+	assert.True(t, r.mustDo(found(132)).Created)
+	assert.False(t, r.mustDo(found(132)).Created)
+	assert.EqualValues(t, 100, r.volume(sealed+1).LiveBytes)
+	assert.Empty(t, r.c.Verify())
+}
