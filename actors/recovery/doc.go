@@ -1,6 +1,7 @@
 // Package recovery rebuilds the catalog when the log of every voter is lost, and stores it in the data directory of a
-// stopped node: from a checkpoint and the commit journal in the volumes (`tiercel recover`), or from a backup (`tiercel
-// restore`).
+// stopped node. It loads a base (a checkpoint in the volumes, the rest of a log, or a backup) and applies the commit
+// journal. `tiercel restore` is the case of a backup and an empty directory. The last stage, the scan of the volumes
+// for newer records, runs in the recovered cluster (actors/master/repair).
 //
 // It also sets a log aside that its node must not follow any more (GiveUpLog), and repeats the changes that only this
 // log had (Redo).
@@ -10,8 +11,7 @@
 // directories of different clusters.
 //
 // Invariants: without Apply it writes only to tmp/ and counts a start. With Apply it deletes nothing: what it replaces
-// goes to quarantine/. It writes node.yaml last, so that an interrupted recovery can simply be repeated. Records that
-// the catalog does not know go to /lost+found, never to their old path.
+// goes to quarantine/. It writes node.yaml last, so that an interrupted recovery can simply be repeated.
 //
 // Read first: recover.go, giveup.go.
 package recovery

@@ -184,7 +184,8 @@ func (s *sources) base(opt Options, report *Report) (*base, error) {
 		consider(b)
 	}
 	for _, c := range archive.Candidates(items) {
-		if best != nil && cmp.Or(cmp.Compare(c.Generation, best.generation), cmp.Compare(c.To, best.cat.Applied())) <= 0 {
+		if best != nil &&
+			cmp.Or(cmp.Compare(c.Generation, best.generation), cmp.Compare(c.To, best.cat.Applied())) <= 0 {
 			break // no other can reach further
 		}
 		b, err := s.fromCheckpoint(c, report)

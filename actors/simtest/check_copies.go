@@ -57,6 +57,9 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 				now[row.Id]++
 			}
 		}
+		if row.Recovered && len(row.Digest) == 0 {
+			continue // a longer copy has extended it, so all copies are verified again
+		}
 		if w.verified[row.Id] > 0 && now[row.Id] == 0 && row.LiveBytes > 0 && !damaged && len(row.Lost) == 0 {
 			s.violate("the last whole copy of volume %d was given up: %v", row.Id, row.Members)
 		}

@@ -71,7 +71,8 @@ func (c *Catalog) awaitScan(e entry) {
 	for _, id := range c.order {
 		row := c.volumes[id].row
 		open := row.State == messages.VolumeState_OPEN
-		if !open && (row.Recovered || row.State != messages.VolumeState_SEALED || row.SealedUnixMs < newest-lateCommitMs) {
+		recent := row.State == messages.VolumeState_SEALED && row.SealedUnixMs >= newest-lateCommitMs
+		if row.Recovered || !open && !recent {
 			continue
 		}
 		row.Unscanned, row.Gaps = row.Gaps, nil
@@ -178,7 +179,8 @@ func (c *Catalog) volumeOfCopy(e entry, adopt *messages.AdoptVolume) *volume {
 		adopt.End <= row.SealedEnd && !unscanned {
 		return nil
 	}
-	row.Id, row.Tier, row.State, row.Generation = adopt.Volume, adopt.Tier, messages.VolumeState_SEALED, adopt.Generation
+	row.Id, row.Tier, row.Generation = adopt.Volume, adopt.Tier, adopt.Generation
+	row.State = messages.VolumeState_SEALED
 	row.Recovered, row.Decision, row.CreatedAt, row.SealedUnixMs = true, adopt.Cause, e.index, e.cmd.ProposedUnixMs
 	if !c.grant().Replicates(model.Tier(adopt.Tier)) {
 		row.LicensedCopies = 1
@@ -219,7 +221,8 @@ func (c *Catalog) hasContent(row *messages.FileRow, file *messages.FileAttribute
 	return archive.Identical(row, file.SizeBytes, file.Crc32C, 1) &&
 		!slices.ContainsFunc(c.Extents(row), func(x *messages.Extent) bool {
 			v := c.volumes[x.Volume].row
-			return ExtentState(v, x) != ExtentOK || !slices.ContainsFunc(v.Members, (*messages.VolumeMember).GetVerified)
+			return ExtentState(v, x) != ExtentOK ||
+				!slices.ContainsFunc(v.Members, (*messages.VolumeMember).GetVerified)
 		})
 }
 

@@ -97,7 +97,8 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		r.scans[row.Id] = s
 		source := sources[ctx.Rand()%uint64(len(sources))]
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(source.Node), r.cfg.WorkerPath), &messages.ScanVolume{
-			Header: &messages.Header{Request: s.request}, Volume: row.Id, From: from, Below: below, SkipDamaged: damaged,
+			Header: &messages.Header{Request: s.request}, Volume: row.Id, From: from, Below: below,
+			SkipDamaged: damaged,
 		})
 	}
 }
