@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 
 	"go.etcd.io/raft/v3"
@@ -64,8 +65,8 @@ func (l *Log) onCatalogLoaded(ctx *runtime.Context, m *messages.CatalogLoaded) {
 	fs, identity := ctx.Runtime().FS(), l.cfg.Identity
 	ctx.Offload(func() any {
 		b := readStartState(w, committed, m, takeover)
-		if b.err == nil && len(b.conf.Voters)+len(b.conf.Learners) == 1 {
-			b.err = datadir.RefuseShortLog(fs, identity(), w.Last())
+		if len(b.conf.Voters)+len(b.conf.Learners) == 1 {
+			b.err = cmp.Or(datadir.RefuseShortLog(fs, identity(), w.Last()), b.err)
 		}
 		return b
 	})

@@ -17,7 +17,7 @@ func TestSettle_DoesNotTrimACopyFromBeforeARecovery(t *testing.T) {
 	require.NoError(t, err)
 	w, err := volumes.Create(model.TierCritical, 7, 1, 5)
 	require.NoError(t, err)
-	_, err = w.Append([]volume.Record{{Tenant: "default", Path: "/newer", Body: []byte("content")}}, true)
+	_, err = w.AppendBatch([]volume.Record{{Tenant: "default", Path: "/newer", Body: []byte("content")}}, true)
 	require.NoError(t, err)
 	_, err = volumes.Fence(7)
 	require.NoError(t, err)

@@ -149,16 +149,17 @@ func (c *check) replay(meta snapshot.Meta) {
 	if rec.Last == 0 && (meta.Index <= snapshot.FirstIndex || c.node.Joined && !c.node.HeldLog) {
 		return // a start died before it had begun its log, or installed its first snapshot
 	}
+	if datadir.ReadLogMark(c.fs, c.node) > rec.Last { // an error unless the snapshot or other members have the rest
+		if _, err := recovery.ReadLog(op, c.fs, c.node, true); err != nil {
+			c.damaged(KindLog, err)
+			return
+		}
+	}
 	if rec.First > meta.Index+1 || rec.Last < meta.Index {
 		r.add(Problem{Kind: KindLog, Message: fmt.Sprintf(
 			"it holds entries %d to %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
 			rec.First, rec.Last, meta.Index)})
 		return
-	}
-	if datadir.ReadLogMark(c.fs, c.node) > rec.Last { // an error unless other members of the log have the rest
-		if _, err := recovery.ReadLog(op, c.fs, c.node, true); err != nil {
-			c.damaged(KindLog, err)
-		}
 	}
 	if err := c.applyEntries(w, meta, rec); err != nil {
 		c.damaged(KindLog, err)
