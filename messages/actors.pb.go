@@ -6780,7 +6780,8 @@ type ReadExtent struct {
 	Extent        *Extent                `protobuf:"bytes,2,opt,name=extent,proto3" json:"extent,omitempty"`
 	From          uint64                 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
 	To            uint64                 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
-	Aside         bool                   `protobuf:"varint,5,opt,name=aside,proto3" json:"aside,omitempty"` // a copy that was set aside will do
+	Aside         bool                   `protobuf:"varint,5,opt,name=aside,proto3" json:"aside,omitempty"`                         // a copy that was set aside will do
+	WithName      bool                   `protobuf:"varint,120,opt,name=with_name,json=withName,proto3" json:"with_name,omitempty"` // the reply has the tenant, path and part from the record's header
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6850,12 +6851,22 @@ func (x *ReadExtent) GetAside() bool {
 	return false
 }
 
+func (x *ReadExtent) GetWithName() bool {
+	if x != nil {
+		return x.WithName
+	}
+	return false
+}
+
 type ReadExtentReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Body          []byte                 `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
 	Error         *Error                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Tenant        string                 `protobuf:"bytes,120,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,121,opt,name=path,proto3" json:"path,omitempty"`
+	Part          uint32                 `protobuf:"varint,122,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6916,6 +6927,27 @@ func (x *ReadExtentReply) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *ReadExtentReply) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ReadExtentReply) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ReadExtentReply) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
 }
 
 // The worker's copy can take no more appends of this generation.
@@ -16140,19 +16172,23 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\adamaged\x18\b \x01(\x04R\adamaged\x12\x1a\n" +
 	"\bfinished\x18\t \x01(\bR\bfinished\"C\n" +
 	"\x0fSettingsChanged\x120\n" +
-	"\bsettings\x18\x01 \x01(\v2\x14.tiercel.v1.SettingsR\bsettings\"\x9e\x01\n" +
+	"\bsettings\x18\x01 \x01(\v2\x14.tiercel.v1.SettingsR\bsettings\"\xbb\x01\n" +
 	"\n" +
 	"ReadExtent\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
 	"\x06extent\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\x04R\x02to\x12\x14\n" +
-	"\x05aside\x18\x05 \x01(\bR\x05aside\"\x8e\x01\n" +
+	"\x05aside\x18\x05 \x01(\bR\x05aside\x12\x1b\n" +
+	"\twith_name\x18x \x01(\bR\bwithName\"\xce\x01\n" +
 	"\x0fReadExtentReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12'\n" +
 	"\x05error\x18\x03 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\"\xbd\x01\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
+	"\x06tenant\x18x \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04path\x18y \x01(\tR\x04path\x12\x12\n" +
+	"\x04part\x18z \x01(\rR\x04part\"\xbd\x01\n" +
 	"\rVolumeStopped\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors/recovery"
+	"tiercel/cluster/model"
+	"tiercel/messages"
 	"tiercel/store/vfs"
 )
 
@@ -149,4 +151,35 @@ func TestStory_TheScanAfterARestoreSurvivesCrashesAndIgnoresQuotas(t *testing.T)
 	p.requireFound(newer)
 	assert.Len(t, p.lostAndFound(), len(newer))
 	require.Empty(t, p.story.bad)
+}
+
+func TestStory_ARestoreKeepsANewerUploadThatCompactionHasMoved(t *testing.T) {
+	p := newProbe(t, 1530)
+	file := p.backup()
+	for range 3 { // the volumes that the backup knows get full
+		p.fill(40, model.TierCritical, map[string]string{})
+	}
+	attributes, _, id := p.inParts("/models/large", 5)
+	require.Nil(t, ask[*messages.PutReply](p, gatewayPath,
+		&messages.FinishUpload{Header: p.header(), Upload: id, File: attributes}).Error)
+	row, _ := p.host.catalog.Stat(clientTenant, "/models/large")
+	extents := p.host.catalog.Extents(row)
+	there := func(e *messages.Extent) bool { return p.volumes()[e.Volume] != nil }
+	for n := 0; slices.ContainsFunc(extents, there); n++ {
+		require.Less(t, n, 40, "its volumes are never dropped")
+		p.fill(40, model.TierCritical, map[string]string{})
+		p.story.world.Run(2 * time.Second)
+	}
+	p.story.world.Run(time.Second)
+	p.restore(file)[0].turnOn()
+	p.scanned()
+	r := ask[*messages.ListReply](p, gatewayPath, &messages.List{
+		Header: p.header(), Tenant: clientTenant, Prefix: "/lost+found/2/models/large~",
+	})
+	parts := make(map[string]bool)
+	for _, f := range r.Files {
+		_, part, _ := strings.Cut(f.Path, ".part-")
+		parts[part] = true
+	}
+	assert.Len(t, parts, 5, "every part keeps its name and number")
 }

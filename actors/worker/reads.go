@@ -70,8 +70,13 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 			body, err = volumes.ReadBody(model.VolumeID(e.GetVolume()), e.GetOffset(), e.GetRecordBytes(),
 				e.GetHeaderCrc32C(), m.From, m.To, nil)
 		}
+		var name volume.Record
+		if err == nil && m.WithName {
+			name, err = volumes.Header(model.VolumeID(e.GetVolume()), e.GetOffset())
+		}
 		return &messages.ReadExtentReply{
 			Header: messages.ReplyHeader(m.Header), Body: body, Node: node, Error: messages.FromError(err),
+			Tenant: name.Tenant, Path: name.Path, Part: name.Part,
 		}
 	})
 }

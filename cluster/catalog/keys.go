@@ -36,7 +36,7 @@ const (
 	prefixSchedule    = "k/"
 	prefixScan        = "z/"
 	prefixEvent       = "y/"
-	prefixScanned     = "q/" // dropped volumes of which a recovery may still find a copy
+	prefixRecovered   = "q/" // dropped volumes of which a recovery may still find a copy
 )
 
 func fileKey(tenant, path string) string       { return prefixFile + tenant + "\x00" + path }

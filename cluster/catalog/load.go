@@ -97,7 +97,7 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		row := &messages.VersioningRow{}
 		c.decode(prefix+rest, value, row)
 		c.cacheRule(tenant, row)
-	case prefixExpired, prefixScanned: // read when it is needed
+	case prefixExpired, prefixRecovered: // read when it is needed
 	case prefixEvent: // the newest comes last
 		c.event = &messages.EventRow{}
 		c.loadNumbered(prefix, rest, value, c.event)

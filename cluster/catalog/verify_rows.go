@@ -28,7 +28,7 @@ func (a *audit) row(key, value string) {
 		a.manifestRow(key, rest, value)
 	case prefixExpired:
 		a.decode(key, value, &messages.ExpiredRow{})
-	case prefixScanned:
+	case prefixRecovered:
 		a.decode(key, value, &messages.VolumeRow{})
 	case prefixEvent:
 		a.eventRow(key, value)

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"errors"
+	"io"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -26,6 +27,21 @@ func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed 
 		err = walkHeaders(f, id, int64(max(from, DataStart)), size, fn)
 	}
 	return errors.Join(err, f.Close())
+}
+
+// Header returns the record at an offset, without its body.
+func (v *Store) Header(id model.VolumeID, offset uint64) (found Record, err error) {
+	err = v.Walk(id, offset, func(rec Record, placed Placed) error {
+		if placed.Offset == offset {
+			found = rec
+			return io.EOF
+		}
+		return io.ErrUnexpectedEOF
+	})
+	if errors.Is(err, io.EOF) {
+		return found, nil
+	}
+	return found, model.Errorf(model.CodeUnavailable, "read header", "volume %d has no record at %d", id, offset)
 }
 
 func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, Placed) error) error {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/model"
@@ -35,6 +37,7 @@ type move struct {
 	tier     uint32
 	sources  []string // copies that have not been tried
 	body     []byte
+	part     uint32   // from the header of the record
 	replicas []string // that must hold it
 	proven   []string // members that have fsynced it
 	extent   *messages.Extent
@@ -106,6 +109,7 @@ func (c *Compactor) readNext(ctx *runtime.Context, m *move) {
 	c.to(ctx, m, moveReading)
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.WorkerPath), &messages.ReadExtent{
 		Header: &messages.Header{Request: m.id}, Extent: m.named.Extent, To: m.named.Extent.BodyBytes,
+		WithName: m.named.Tenant == "",
 	})
 }
 
@@ -146,6 +150,10 @@ func (c *Compactor) onRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 		return
 	}
 	m.body = r.Body
+	if m.named.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
+		m.named, m.part = proto.CloneOf(m.named), r.Part
+		m.named.Tenant, m.named.Path = r.Tenant, r.Path
+	}
 	c.to(ctx, m, moveBeginning)
 	ctx.Request(ctx.Runtime().Local(c.cfg.CoordinatorPath), &messages.Begin{
 		Header: &messages.Header{Request: m.id},
@@ -173,7 +181,7 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			&messages.AppendRecords{
 				Header: &messages.Header{Request: m.id}, Volume: g.Volume, Generation: g.Generation,
 				Items: []*messages.AppendItem{{
-					Item: m.id, Tenant: m.named.Tenant, Path: m.named.Path, Body: m.body,
+					Item: m.id, Tenant: m.named.Tenant, Path: m.named.Path, Part: m.part, Body: m.body,
 				}},
 			})
 	}

@@ -106,7 +106,7 @@ func awaitReports(row *messages.VolumeRow) {
 // longer copy, of which only the rest is new.
 func (c *Catalog) rememberScanned(row *messages.VolumeRow) {
 	if row.Recovered {
-		c.setRow(idKey(prefixScanned, row.Id), &messages.VolumeRow{SealedEnd: row.SealedEnd, Unscanned: row.Unscanned})
+		c.setRow(idKey(prefixRecovered, row.Id), &messages.VolumeRow{SealedEnd: row.SealedEnd, Unscanned: row.Unscanned})
 	}
 }
 
@@ -172,7 +172,7 @@ func (c *Catalog) badAdoption(adopt *messages.AdoptVolume) string {
 // volumeOfCopy adds the row of a volume that was created after the recovered state, or that was dropped before this
 // copy was reported. It returns nil if the copy has nothing to scan.
 func (c *Catalog) volumeOfCopy(e entry, adopt *messages.AdoptVolume) *volume {
-	row, key := &messages.VolumeRow{}, idKey(prefixScanned, adopt.Volume)
+	row, key := &messages.VolumeRow{}, idKey(prefixRecovered, adopt.Volume)
 	dropped := c.get(key, row)
 	_, _, unscanned := row.NextUnscanned()
 	if adopt.Generation == 0 || !dropped && !MayBeData(c.cluster, adopt.Volume) ||
