@@ -155,8 +155,10 @@ func TestStory_TheScanAfterARestoreSurvivesCrashesAndIgnoresQuotas(t *testing.T)
 
 func TestStory_ARestoreKeepsANewerUploadThatCompactionHasMoved(t *testing.T) {
 	p := newProbe(t, 1530)
-	file := p.backup()
-	for range 3 { // the volumes that the backup knows get full
+	file, made := p.backup(), p.host.catalog.Applied()
+	for slices.ContainsFunc(p.host.catalog.Volumes(), func(v *messages.VolumeRow) bool { // pinned ones are not dropped
+		return v.Tier == uint32(model.TierCritical) && v.State == messages.VolumeState_OPEN && v.CreatedAt <= made
+	}) {
 		p.fill(40, model.TierCritical, map[string]string{})
 	}
 	attributes, _, id := p.inParts("/models/large", 5)
