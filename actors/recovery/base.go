@@ -28,6 +28,7 @@ type base struct {
 	generation uint64
 	from       uint64 // log index of the checkpoint, backup or snapshot
 	term       uint64
+	conf       []byte    // encoded voters of the snapshot
 	written    time.Time // of the newest command
 }
 
@@ -128,7 +129,7 @@ func loadFrom(op, name string, read func(add func([]kv.Pair) error) (snapshot.Me
 			return nil, err
 		}
 	}
-	b.from, b.term, b.generation = meta.Index, meta.Term, b.cat.Cluster().GetGeneration()
+	b.from, b.term, b.conf, b.generation = meta.Index, meta.Term, meta.Conf, b.cat.Cluster().GetGeneration()
 	return b, nil
 }
 

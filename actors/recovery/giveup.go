@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -183,10 +184,11 @@ func (k *fileSaver) tenants(from uint64) (err error) {
 
 // tenant keeps the files of one tenant. If there are none, it creates no tar.
 func (k *fileSaver) tenant(name string, from uint64) (err error) {
-	var out *keptTar
+	var file *pendingFile
+	var out *tar.Writer
 	defer func() {
 		if out != nil {
-			err = errors.Join(err, out.close(err == nil))
+			err = file.finish(errors.Join(err, out.Close()))
 		}
 	}()
 	for after, more := "", true; more; more = after != "" {
@@ -206,16 +208,24 @@ func (k *fileSaver) tenant(name string, from uint64) (err error) {
 				continue
 			}
 			if out == nil {
-				if out, err = k.newTar(name); err != nil {
+				if file, err = createPending(k.fs, path.Join(k.dir, name+k.suffix())); err != nil {
 					return err
 				}
+				out = tar.NewWriter(io.NewOffsetWriter(file, 0))
 			}
-			if err := k.file(out.tar, f); err != nil {
+			if err := k.file(out, f); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+func (k *fileSaver) suffix() string {
+	if k.unsure {
+		return unsureSuffix
+	}
+	return keptSuffix
 }
 
 // readable reports whether this node has all content of a file, intact.

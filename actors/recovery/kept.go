@@ -25,10 +25,11 @@ type KeptFiles struct {
 }
 
 const (
-	keptPrefix   = "quarantine/replaced-" // then Raft id and log index: replaced-<id>-<index>/
-	keptSuffix   = ".tar"
-	unsureSuffix = "+unsure.tar" // names of tenants have no plus
-	storedSuffix = ".stored"     // added to the name of a tar or list that is done
+	keptPrefix    = "quarantine/replaced-" // then Raft id and log index: replaced-<id>-<index>/
+	keptSuffix    = ".tar"
+	unsureSuffix  = "+unsure.tar" // names of tenants have no plus
+	storedSuffix  = ".stored"     // added to the name of a tar or list that is done
+	pendingSuffix = ".part"
 	// paxRow is the tar record with the row of a kept file, without extents, as protobuf in base64.
 	paxRow = "TIERCEL.row"
 )
@@ -124,43 +125,29 @@ func finish(fs vfs.FS, name string) error {
 	return fs.SyncDir(path.Dir(name))
 }
 
-// keptTar is a tar that is being written. It gets its final name when it is complete and durable.
-type keptTar struct {
-	fs        vfs.FS
-	tmp, name string
-	file      vfs.File
-	tar       *tar.Writer
+// pendingFile is a file that is being written. It gets its name when it is complete and durable.
+type pendingFile struct {
+	vfs.File
+	fs   vfs.FS
+	name string
 }
 
-func (k *fileSaver) newTar(tenant string) (*keptTar, error) {
-	suffix := keptSuffix
-	if k.unsure {
-		suffix = unsureSuffix
-	}
-	t := &keptTar{fs: k.fs, name: path.Join(k.dir, tenant+suffix)}
-	t.tmp = t.name + ".part"
-	if err := k.fs.MkdirAll(k.dir); err != nil {
+func createPending(fs vfs.FS, name string) (*pendingFile, error) {
+	if err := fs.MkdirAll(path.Dir(name)); err != nil {
 		return nil, err
 	}
-	_ = k.fs.Remove(t.tmp) // left by an interrupted start
-	var err error
-	if t.file, err = k.fs.Create(t.tmp); err != nil {
-		return nil, err
-	}
-	t.tar = tar.NewWriter(io.NewOffsetWriter(t.file, 0))
-	return t, nil
+	_ = fs.Remove(name + pendingSuffix) // left by an interrupted start
+	f, err := fs.Create(name + pendingSuffix)
+	return &pendingFile{File: f, fs: fs, name: name}, err
 }
 
-func (t *keptTar) close(whole bool) error {
-	if !whole {
-		return errors.Join(t.file.Close(), t.fs.Remove(t.tmp))
+// finish gives the file its name, or removes it if failed is not nil.
+func (f *pendingFile) finish(failed error) error {
+	if err := errors.Join(failed, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, f.fs.Remove(f.name+pendingSuffix))
 	}
-	err := errors.Join(t.tar.Close(), t.file.Sync(), t.file.Close())
-	if err == nil {
-		err = t.fs.Rename(t.tmp, t.name)
-	}
-	if err != nil {
+	if err := f.fs.Rename(f.name+pendingSuffix, f.name); err != nil {
 		return err
 	}
-	return t.fs.SyncDir(path.Dir(t.name))
+	return f.fs.SyncDir(path.Dir(f.name))
 }

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,7 +10,6 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
-	"tiercel/store/snapshot"
 	"tiercel/store/vfs"
 	"tiercel/store/wal"
 )
@@ -43,9 +41,16 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 				"another voter, or on the standby (role learner in `tiercel workers`), whose log is there; if all of "+
 				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", lost)
 	}
-	end, snapshot, err := newestConf(op, fs)
+	b, err := newestSnapshot(op, fs)
 	if err != nil {
-		return nil, err
+		return nil, model.Errorf(model.CodeConflict, op,
+			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
+				"`tiercel workers`) or on a voter. "+
+				"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
+	}
+	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: b.term}, b.from
+	if err := proto.Unmarshal(b.conf, end.Conf); err != nil {
+		return nil, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", snapshot, err)
 	}
 	before := logconf.Takeover{At: node.TakenOverAt, Self: node.RaftID}
 	end.Conf = logconf.Start(end.Conf, snapshot, before)
@@ -72,30 +77,6 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 		return nil, err
 	}
 	return end, nil
-}
-
-// newestConf returns the members in the newest intact snapshot.
-func newestConf(op string, fs vfs.FS) (*LogEnd, uint64, error) {
-	indexes, err := snapshot.List(fs)
-	if err != nil {
-		return nil, 0, err
-	}
-	for _, index := range slices.Backward(indexes) {
-		meta, err := snapshot.Verify(fs, index)
-		if err != nil {
-			continue // it is damaged; use the one before
-		}
-		end := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}
-		if err := proto.Unmarshal(meta.Conf, end.Conf); err != nil {
-			return nil, 0, model.Errorf(model.CodeCorrupt, op,
-				"the voters in snapshot %d cannot be read: %w", index, err)
-		}
-		return end, meta.Index, nil
-	}
-	return nil, 0, model.Errorf(model.CodeConflict, op,
-		"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
-			"`tiercel workers`) or on a voter. "+
-			"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
 }
 
 func (e *LogEnd) note(entry *wal.Entry) {

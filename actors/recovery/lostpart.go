@@ -32,28 +32,17 @@ func writeLostPart(fs vfs.FS, dir string, part *messages.LostPart) error {
 		return err
 	}
 	data = binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli))
-	if err := fs.MkdirAll(dir); err != nil {
-		return err
-	}
 	return writeFile(fs, path.Join(dir, lostPartFile), data)
 }
 
 // writeFile writes a file that is either complete and durable, or not there.
 func writeFile(fs vfs.FS, name string, data []byte) error {
-	tmp := name + ".part"
-	_ = fs.Remove(tmp) // left by an interrupted call
-	f, err := fs.Create(tmp)
+	f, err := createPending(fs, name)
 	if err != nil {
 		return err
 	}
 	_, err = f.WriteAt(data, 0)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = fs.Rename(tmp, name)
-	}
-	if err != nil {
-		return err
-	}
-	return fs.SyncDir(path.Dir(name))
+	return f.finish(err)
 }
 
 // readLostPart returns the list in a directory. Errors: not_found if there is none, corrupt if it is damaged.

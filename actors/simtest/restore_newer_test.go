@@ -155,12 +155,9 @@ func TestStory_TheScanAfterARestoreSurvivesCrashesAndIgnoresQuotas(t *testing.T)
 
 func TestStory_ARestoreKeepsANewerUploadThatCompactionHasMoved(t *testing.T) {
 	p := newProbe(t, 1530)
-	file, made := p.backup(), p.host.catalog.Applied()
-	for slices.ContainsFunc(p.host.catalog.Volumes(), func(v *messages.VolumeRow) bool { // pinned ones are not dropped
-		return v.Tier == uint32(model.TierCritical) && v.State == messages.VolumeState_OPEN && v.CreatedAt <= made
-	}) {
-		p.fill(40, model.TierCritical, map[string]string{})
-	}
+	file := p.backup()
+	require.Nil(t, ask[*messages.ReleaseBackupReply](p, gatewayPath,
+		&messages.ReleaseBackup{Header: p.header(), Id: p.host.catalog.Cluster().Pins[0].Id}).Error)
 	attributes, _, id := p.inParts("/models/large", 5)
 	require.Nil(t, ask[*messages.PutReply](p, gatewayPath,
 		&messages.FinishUpload{Header: p.header(), Upload: id, File: attributes}).Error)

@@ -42,17 +42,12 @@ From a machine whose directory you cannot name, carry the pieces of checkpoint a
 over: 'tiercel recover --data-dir DIR --export FILE' there changes nothing, and --import
 FILE here reads them.
 
-Afterwards start the first node, then the others with --join. Workers that never voted
-need no more than that. On a machine whose directory you could not name, run
+Afterwards start the first node, then the others with --join. Before a former voter that you
+could not name is started, make a worker of it:
   tiercel recover --worker --data-dir DIR --yes
-for each node that voted, before it is started: it keeps its volumes and becomes a worker.
-If its log is still readable, add --discard-log to confirm that the cluster was recovered or
-restored elsewhere, or that the log is incomplete. The flag is not needed if the node has
-already met that cluster and stopped, or if its log is lost or damaged.
-
-The same command is for a node whose log is lost or damaged in a cluster that goes on: stop
-the node, run recover --worker on its directory, and start it with --join. It keeps its id
-and its volumes, and learns and votes again under a new Raft id; the old one is replaced.
+Do the same for a node whose log is lost or damaged in a cluster that goes on. It keeps its id
+and its volumes, and votes again under a new Raft id. If its log is still readable and it has not
+met the recovered cluster, add --discard-log to confirm that the log must not be used.
 
 Nothing is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
 
@@ -97,7 +92,7 @@ func (a *app) recoverCommand() *command {
 			report, failed := a.recoverOrJoin(opt, catalog, worker)
 			if report != nil {
 				a.recovered(report, opt.Apply, worker, failed)
-				if err := a.reportRecovery(report, output, failed == nil, recoverSteps(report)); err != nil {
+				if err := a.reportRecovery(report, output, failed == nil); err != nil {
 					return err
 				}
 			}

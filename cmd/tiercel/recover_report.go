@@ -12,9 +12,8 @@ import (
 // shownWorkers bounds the workers listed; JSON has all.
 const shownWorkers = 8
 
-// reportRecovery prints the findings of a recovery. If well is set, it also prints the actions taken or planned. steps
-// are the operator's next steps.
-func (a *app) reportRecovery(r *recovery.Report, output string, well bool, steps []string) error {
+// reportRecovery prints the findings of a recovery. If well is set, it also prints the operator's next steps.
+func (a *app) reportRecovery(r *recovery.Report, output string, well bool) error {
 	if output == "json" {
 		return a.printJSON(r)
 	}
@@ -40,7 +39,7 @@ func (a *app) reportRecovery(r *recovery.Report, output string, well bool, steps
 	case !well:
 	case r.Done:
 		name := "done, next"
-		for i, step := range steps {
+		for i, step := range recoverSteps(r) {
 			row(name, "%d. %s", i+1, strings.ReplaceAll(step, "\n", "\n"+strings.Repeat(" ", 15)))
 			name = ""
 		}
@@ -119,7 +118,7 @@ func recoverSteps(r *recovery.Report) []string {
 		return workerSteps(r)
 	}
 	steps := []string{
-		fmt.Sprintf("start %s first, as before; it votes alone until the others are there", r.Dirs[0].Name),
+		fmt.Sprintf("start %s first, without --join; it votes alone until the others are there", r.Dirs[0].Name),
 	}
 	if others := r.Dirs[1:]; len(others) > 0 {
 		steps = append(steps,
@@ -128,8 +127,8 @@ func recoverSteps(r *recovery.Report) []string {
 	}
 	if len(r.Absent) > 0 {
 		steps = append(steps,
-			"start the workers that were not named here with --join HOST:PORT, too. On a former voter, first "+
-				"run:\n"+oldVoter,
+			"start the workers that were not named here with --join HOST:PORT, the rpc address of the first.\n"+
+				"On a former voter, run this first, or its volumes are set aside:\n"+oldVoter,
 			neverAgain)
 	}
 	return steps
@@ -145,19 +144,3 @@ func workerSteps(r *recovery.Report) []string {
 
 // oldVoter is the command that turns a former voter into a worker of the recovered cluster.
 const oldVoter = "tiercel recover --worker --discard-log --data-dir ITS-DIR --yes"
-
-func restoreSteps(r *recovery.Report) []string {
-	steps := []string{
-		fmt.Sprintf(
-			"start this node: tiercel server --data-dir %s, without --join; it votes alone, and holds no content yet",
-			r.Dirs[0].Name),
-	}
-	if len(r.Absent) == 0 {
-		return steps
-	}
-	return append(steps,
-		"start the workers of the old cluster, with their volumes, with --join HOST:PORT, the rpc address of this "+
-			"node.\n"+
-			"On a former voter, run this first, or its volumes are set aside:\n"+oldVoter,
-		neverAgain)
-}

@@ -95,7 +95,7 @@ func TestRecoverSteps_SayWhichNodeIsStartedWhen(t *testing.T) {
 	} {
 		o := &bytes.Buffer{}
 		c.report.Done = true
-		require.NoError(t, (&app{stdout: o}).reportRecovery(&c.report, "table", true, recoverSteps(&c.report)))
+		require.NoError(t, (&app{stdout: o}).reportRecovery(&c.report, "table", true))
 		for _, text := range c.says {
 			assert.Contains(t, o.String(), text, c.name)
 		}

@@ -71,7 +71,7 @@ afterwards.`,
 				return err
 			}
 			a.actedOn(report, "restore", nil)
-			if err := a.reportRecovery(report, output, true, restoreSteps(report)); err != nil || output == "json" {
+			if err := a.reportRecovery(report, output, true); err != nil || output == "json" {
 				return err
 			}
 			_, err = fmt.Fprintln(a.stdout, restoreWarning)
