@@ -89,17 +89,18 @@ func (c *playedCluster) Delete(
 func keptNew(t *testing.T, unsure ...*messages.LostFile) vfs.FS {
 	fs := vfs.NewMemFS(1)
 	k := &fileSaver{fs: fs, dir: keptPrefix + "1-100"}
-	out, err := k.newTar("t")
+	file, err := createPending(fs, k.dir+"/t"+keptSuffix)
 	require.NoError(t, err)
+	out := tar.NewWriter(io.NewOffsetWriter(file, 0))
 	row, err := proto.Marshal(&messages.FileRow{Version: 120, SizeBytes: 3, Crc32C: 7})
 	require.NoError(t, err)
-	require.NoError(t, out.tar.WriteHeader(&tar.Header{
+	require.NoError(t, out.WriteHeader(&tar.Header{
 		Typeflag: tar.TypeReg, Name: "new", Size: 3, Format: tar.FormatPAX,
 		PAXRecords: map[string]string{paxRow: base64.StdEncoding.EncodeToString(row)},
 	}))
-	_, err = io.WriteString(out.tar, "abc")
+	_, err = io.WriteString(out, "abc")
 	require.NoError(t, err)
-	require.NoError(t, out.close(true))
+	require.NoError(t, file.finish(out.Close()))
 	require.NoError(t, writeLostPart(fs, k.dir, &messages.LostPart{
 		From: 100, Committed: 130,
 		Cluster: &messages.ClusterRow{TermStarts: []*messages.TermStart{{Term: 1, Index: 10}}},

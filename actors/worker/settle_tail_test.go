@@ -13,7 +13,9 @@ import (
 
 // Repair may choose a worker for a new replica before it knows of the longer copy there.
 func TestSettle_DoesNotTrimACopyFromBeforeARecovery(t *testing.T) {
-	volumes, _, err := volume.Open(vfs.NewMemFS(1), volume.Options{})
+	fs := vfs.NewMemFS(1)
+	require.NoError(t, fs.MkdirAll("tmp"))
+	volumes, _, err := volume.Open(fs, volume.Options{})
 	require.NoError(t, err)
 	w, err := volumes.Create(model.TierCritical, 7, 1, 5)
 	require.NoError(t, err)

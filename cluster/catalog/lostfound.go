@@ -106,7 +106,8 @@ func awaitReports(row *messages.VolumeRow) {
 // longer copy, of which only the rest is new.
 func (c *Catalog) rememberScanned(row *messages.VolumeRow) {
 	if row.Recovered {
-		c.setRow(idKey(prefixRecovered, row.Id), &messages.VolumeRow{SealedEnd: row.SealedEnd, Unscanned: row.Unscanned})
+		kept := &messages.VolumeRow{SealedEnd: row.SealedEnd, Unscanned: row.Unscanned}
+		c.setRow(idKey(prefixRecovered, row.Id), kept)
 	}
 }
 
