@@ -65,5 +65,14 @@ func RefuseLostLog(fsys vfs.FS, node NodeFile) error {
 	if err != nil || what == "" {
 		return err
 	}
-	return model.Errorf(model.CodeCorrupt, "open data directory", "%s; nothing was changed. %s", what, wal.LostHelp)
+	return model.Errorf(model.CodeCorrupt, "open data directory", "%s; nothing was changed. %s", what,
+		LostLogHelp(fsys, node))
+}
+
+// LostLogHelp returns the advice for a lost log. For a node without known peers there is only one way.
+func LostLogHelp(fsys vfs.FS, node NodeFile) string {
+	if len(node.Peers) > 0 || ReadLogMark(fsys, node) == 0 {
+		return wal.LostHelp
+	}
+	return "This is a single node: `tiercel recover --data-dir DIR --yes` rebuilds the catalog from its volumes"
 }

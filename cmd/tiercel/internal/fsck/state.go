@@ -74,7 +74,7 @@ func (c *check) lost(what string) {
 		kind = KindSnapshot
 	}
 	c.report.HoldsLog = true
-	c.report.add(Problem{Kind: kind, Message: what + ". " + wal.LostHelp})
+	c.report.add(Problem{Kind: kind, Message: what + ". " + datadir.LostLogHelp(c.fs, c.node)})
 }
 
 // holdsLog reports whether the node has a copy of the log. A worker that joined and never received a log or snapshot
