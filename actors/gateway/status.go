@@ -174,7 +174,7 @@ func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
 	}
 	return warning.RecoveryScan.Each(fmt.Sprintf("%d volumes may hold content that is newer than the recovered "+
 		"catalog; it goes to /lost+found when they are scanned. Start all old workers with --join, and remove those "+
-		"that are gone for good", count))
+		"that will not return", count))
 }
 
 // namedOf joins the names, and adds "and N more" if count exceeds their number.

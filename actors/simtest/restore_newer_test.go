@@ -88,7 +88,7 @@ func TestStory_ARestoreKeepsNewerFilesUnderLostAndFound(t *testing.T) {
 func TestStory_ARestoreKeepsWhatOnlyALateReplicaHas(t *testing.T) {
 	for number := range 3 {
 		p := newProbeOf(t, Params{Seed: 1510 + uint64(number), Nodes: 3, Still: true})
-		p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+		p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 		p.host = p.story.master()
 		want := p.mixed(2)
 		file := p.backup()

@@ -118,7 +118,7 @@ func recoverSteps(r *recovery.Report) []string {
 		return workerSteps(r)
 	}
 	steps := []string{
-		fmt.Sprintf("start %s first, without --join; it votes alone until the others are there", r.Dirs[0].Name),
+		fmt.Sprintf("start %s first; it votes alone until the others are there", r.Dirs[0].Name),
 	}
 	if others := r.Dirs[1:]; len(others) > 0 {
 		steps = append(steps,

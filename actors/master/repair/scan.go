@@ -22,7 +22,7 @@ type scan struct {
 }
 
 const (
-	maxScans    = 4 // volumes that are scanned at once
+	maxScans    = 4 // volumes that are scanned concurrently
 	scanVersion = 5 // the cluster version that introduced the scan
 )
 

@@ -233,7 +233,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	out, err = runVerb(t, "restore", file, "--data-dir", n.Dir())
 	require.NoError(t, err, out)
 	for _, says := range []string{
-		"absent      3 workers of the catalog", "1. start " + n.Dir() + " first, without --join",
+		"absent      3 workers of the catalog", "1. start " + n.Dir() + " first",
 		"2. start the workers that were not named here",
 		"tiercel recover --worker --discard-log --data-dir ITS-DIR --yes",
 		"3. a worker of the catalog that never comes back: 'tiercel workers remove WORKER'",
