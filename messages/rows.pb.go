@@ -3740,7 +3740,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\x99\x18\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\xea\x18\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -3761,12 +3761,12 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0eweight_latency\x18\b \x01(\x01BD\xe2\xf4\x18@\n" +
 	"\x19placement.weights.latency\x12\x1eWeight of low network latency.\x1a\x030.1R\rweightLatency\x12\xa4\x01\n" +
 	"\x0fwarn_used_share\x18\t \x01(\x01B|\xe2\xf4\x18x\n" +
-	"\x14disk.warn_used_share\x12[Used share of a disk at which the status shows a warning; 0: none. The three shares ascend.\x1a\x030.8R\rwarnUsedShare\x12\x8d\x01\n" +
+	"\x14disk.warn_used_share\x12[Used share of a disk at which the status shows a warning; 0: none. The three shares ascend.\x1a\x030.8R\rwarnUsedShare\x12\xb9\x01\n" +
 	"\x0ffull_used_share\x18\n" +
-	" \x01(\x01Be\xe2\xf4\x18a\n" +
-	"\x14disk.full_used_share\x12DUsed share at which a worker stops getting new volumes; 0: no limit.\x1a\x030.9R\rfullUsedShare\x12\xca\x01\n" +
-	"\x14read_only_used_share\x18\v \x01(\x01B\x98\x01\xe2\xf4\x18\x93\x01\n" +
-	"\x19disk.read_only_used_share\x12pUsed share at which a worker stops accepting new data; 0: no limit, and only the reserve of its disk stays free.\x1a\x040.97R\x11readOnlyUsedShare\x12\x99\x01\n" +
+	" \x01(\x01B\x90\x01\xe2\xf4\x18\x8b\x01\n" +
+	"\x14disk.full_used_share\x12nUsed share at which a worker stops taking writes of clients; tiers 2 and 3 stop a little earlier. 0: no limit.\x1a\x030.9R\rfullUsedShare\x12\xef\x01\n" +
+	"\x14read_only_used_share\x18\v \x01(\x01B\xbd\x01\xe2\xf4\x18\xb8\x01\n" +
+	"\x19disk.read_only_used_share\x12\x94\x01Used share at which a worker stops taking repairs, and writes in place of a failed worker; 0: no limit, and only the reserve of its disk stays free.\x1a\x040.97R\x11readOnlyUsedShare\x12\x99\x01\n" +
 	"\x12compact_dead_share\x18\f \x01(\x01Bk\xe2\xf4\x18g\n" +
 	"\x15compaction.dead_share\x12IShare of deleted content at which a sealed volume is compacted; 0: never.\x1a\x030.3R\x10compactDeadShare\x12\x90\x01\n" +
 	"\x11merge_below_bytes\x18\r \x01(\x04Bd\xe2\xf4\x18`\n" +

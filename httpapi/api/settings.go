@@ -44,10 +44,11 @@ type ConfigPlacementWeights struct {
 
 // ConfigDisk has the settings below disk.
 type ConfigDisk struct {
-	// Used share at which a worker stops getting new volumes; 0: no limit.
+	// Used share at which a worker stops taking writes of clients; tiers 2 and 3 stop a
+	// little earlier. 0: no limit.
 	FullUsedShare float64 `json:"full_used_share"`
-	// Used share at which a worker stops accepting new data; 0: no limit, and only the
-	// reserve of its disk stays free.
+	// Used share at which a worker stops taking repairs, and writes in place of a failed
+	// worker; 0: no limit, and only the reserve of its disk stays free.
 	ReadOnlyUsedShare float64 `json:"read_only_used_share"`
 	// Used share of a disk at which the status shows a warning; 0: none. The three shares
 	// ascend.
