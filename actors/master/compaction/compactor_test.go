@@ -26,7 +26,8 @@ type dump struct {
 	reads     []uint64 // positions, in order
 	under     int      // reads and appends that were begun and not committed
 	most      int
-	lagging   int // reports of a follower that say no before one says yes
+	lagging   int  // reports of a follower that say no before one says yes
+	fenced    bool // those reports say that the copy takes no more records
 	reports   int
 	end       uint64
 	readFails bool
@@ -140,7 +141,7 @@ func (d *dump) worker(node string) mastertest.Func {
 			assert.EqualValues(d.T, 7, m.Header.EpochTerm)
 			report := &messages.VolumeReport{Volume: 9, Generation: 4, Watermark: d.end}
 			if d.lagging--; d.lagging >= 0 {
-				report.Watermark = 10
+				report.Watermark, report.Fenced = 10, d.fenced
 			}
 			ctx.Reply(&messages.ReportVolumesReply{
 				Header: messages.ReplyHeader(m.Header), Node: node, Volumes: []*messages.VolumeReport{report},
@@ -209,6 +210,14 @@ func TestCompactor_MovesEverythingOnceEveryMemberHasItAndDropsTheVolume(t *testi
 	assert.ElementsMatch(t, []string{
 		"1.11 on w-1, dropped: true", "1.12 on w-2, dropped: true",
 	}, d.deleted, "their space is free at once")
+}
+
+func TestCompactor_DoesNotWaitForAFollowerThatWasFenced(t *testing.T) {
+	d := newDump(t, 3)
+	d.lagging, d.fenced = 1, true
+	d.compact(moveTimeout / 2)
+	assert.True(t, d.dropped())
+	assert.Len(t, d.reads, 4, "the record that it lacks is moved again")
 }
 
 func TestCompactor_HasABoundedNumberUnderWay(t *testing.T) {

@@ -246,19 +246,23 @@ func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 	}
 }
 
-// onHeld handles a member's report of its copy.
+// onHeld handles a member's report of its copy. A copy that takes no more records will not get this one soon, so the
+// move ends, and does not hold up its pass.
 func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply) {
 	m := c.moveOf(r.Header.GetRequest(), moveProving)
-	if m == nil || r.Error != nil {
+	if m == nil || r.Error != nil || slices.Contains(m.proven, r.Node) {
 		return
 	}
-	for _, v := range r.Volumes {
-		if v.Volume == m.extent.Volume && v.Generation == m.extent.Generation &&
-			v.Watermark >= m.extent.Offset+m.extent.RecordBytes && !slices.Contains(m.proven, r.Node) {
-			m.proven = append(slices.Clone(m.proven), r.Node)
-			if len(m.proven) >= len(m.replicas) {
-				c.proceed(ctx, m)
-			}
+	var v *messages.VolumeReport
+	if len(r.Volumes) > 0 && r.Volumes[0].Volume == m.extent.Volume {
+		v = r.Volumes[0]
+	}
+	switch {
+	case v.GetGeneration() == m.extent.Generation && v.GetWatermark() >= m.extent.Offset+m.extent.RecordBytes:
+		if m.proven = append(slices.Clone(m.proven), r.Node); len(m.proven) >= len(m.replicas) {
+			c.proceed(ctx, m)
 		}
+	case v == nil || v.Fenced || v.Stopped:
+		c.end(ctx, m)
 	}
 }

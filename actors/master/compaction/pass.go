@@ -17,6 +17,8 @@ const (
 	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
 	moveTimeout = 15 * time.Second
 	stepLimit   = 10 * time.Second
+	// appendLimit is shorter, because a volume that was sealed meanwhile does not answer at all.
+	appendLimit = 4 * time.Second
 	// passWaiting is how many moves wait for bandwidth at once, each for at most waitLimit. Then the next pass asks
 	// again.
 	passWaiting = 4
@@ -122,7 +124,11 @@ func (c *Compactor) endPass(ctx *runtime.Context) {
 	if p.moved > 0 {
 		c.idlePasses = 0
 	} else {
-		c.rest = ctx.Now().Add(min(passRest<<min(c.idlePasses, 8), passRestMax))
+		rest := passRest
+		if slices.ContainsFunc(c.nodes, c.isShort) { // writes may be waiting
+			rest = compactBusy
+		}
+		c.rest = ctx.Now().Add(min(rest<<min(c.idlePasses, 8), passRestMax))
 		c.idlePasses++
 	}
 	if p.any {
@@ -158,6 +164,8 @@ func (c *Compactor) sweep(ctx *runtime.Context) {
 			if age >= compactProof {
 				c.prove(ctx, m)
 			}
+		case m.step == moveAppending && age >= appendLimit:
+			c.end(ctx, m)
 		case m.step != moveProving && age < stepLimit:
 		default:
 			c.end(ctx, m)

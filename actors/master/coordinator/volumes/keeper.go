@@ -57,6 +57,7 @@ type Keeper struct {
 	finished map[uint64]ended     // steps that ended during the round under way, by volume
 	last     *round               // the newest one that has ended
 	dueSince map[uint64]time.Time // since when an open volume has been worth compacting
+	sealed   []uint64             // the volumes that were sealed last
 	// replicaGens has the replica generations of the members of open volumes, as of the newest round.
 	replicaGens map[replicaKey]uint64
 }

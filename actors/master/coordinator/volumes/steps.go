@@ -231,8 +231,8 @@ func (k *Keeper) logSeal(ctx *runtime.Context, s *step) {
 
 func (k *Keeper) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped) {
 	k.host.Withdraw(m.Volume)
-	if s := k.steps[m.Volume]; s != nil && s.action.Kind == rules.Seal {
-		return // expected: its copies are being fenced
+	if s := k.steps[m.Volume]; s != nil && s.action.Kind == rules.Seal || slices.Contains(k.sealed, m.Volume) {
+		return // expected: a primary whose follower was fenced first takes that for a failure
 	}
 	if !m.Full {
 		k.suspect(ctx, m.Suspect, m.Node, m.Cause)
@@ -240,10 +240,16 @@ func (k *Keeper) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 	k.Reconcile(ctx)
 }
 
+// rememberedSeals is how many seals are remembered, for the reports of their members that come late.
+const rememberedSeals = 256
+
 // end ends a step. It records the step for the current round, whose reports may predate it.
 func (k *Keeper) end(volume uint64) {
 	step := k.steps[volume]
 	delete(k.steps, volume)
+	if step != nil && step.action.Kind == rules.Seal {
+		k.sealed = append(k.sealed[max(0, len(k.sealed)+1-rememberedSeals):], volume)
+	}
 	if k.round != nil && step != nil {
 		k.finished[volume] = ended{round: k.round.number, kind: step.action.Kind}
 	}

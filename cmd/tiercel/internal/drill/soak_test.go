@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -56,6 +57,12 @@ func TestSoak_SmallDisksUnderEveryKindOfChurn(t *testing.T) {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			s := &soak{t: t, c: cluster(t, nodes, "--capacity", fmt.Sprint(soakCapacity))}
 			s.goal = int64(rounds(t, "DRILL_SOAK_TIMES", 1) * nodes * soakCapacity)
+			defer func() {
+				if keep := filepath.Join(os.TempDir(), "tiercel-soak-failed.log"); t.Failed() {
+					_ = os.WriteFile(keep, []byte(s.c.Logs(20_000)), 0o644)
+					t.Logf("the logs are in %s", keep)
+				}
+			}()
 			s.run()
 		})
 	}
@@ -168,7 +175,7 @@ func (s *soak) churn(prefix string, files, size int) map[string]soakFile {
 			last[path] = f
 			s.written.Add(int64(f.size))
 		case status != http.StatusInsufficientStorage || prefix != "/vectors/":
-			s.t.Errorf("%s %s: %d %s %v\n%s", method, path, status, answer, err, s.c.Logs(15))
+			s.t.Errorf("%s %s: %d %s %v", method, path, status, answer, err)
 		}
 	}
 	return last
