@@ -675,6 +675,7 @@ func (x *LinkStamp) GetSeen() []*LinkStamp_Seen {
 }
 
 // manifest row: m/<manifest 16 hex>/<chunk 8 hex>: up to ManifestChunkExtents extents
+// share row: M/<manifest 16 hex> -> how many file rows have the manifest beside the first, 16 hex
 type ManifestRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Extents       []*Extent              `protobuf:"bytes,1,rep,name=extents,proto3" json:"extents,omitempty"`
@@ -922,6 +923,7 @@ type VolumeRow struct {
 	RetiredAt       uint64                 `protobuf:"varint,14,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"` // log index of RetireVolume; 0: it was not
 	SealedUnixMs    int64                  `protobuf:"varint,15,opt,name=sealed_unix_ms,json=sealedUnixMs,proto3" json:"sealed_unix_ms,omitempty"`
 	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"` // log index at which live_bytes fell to 0; 0 while it is above
+	EvictedAt       uint64                 `protobuf:"varint,17,opt,name=evicted_at,json=evictedAt,proto3" json:"evicted_at,omitempty"` // log index at which a file in it was last evicted; 0: never
 	// Of a volume made while the licence had no replication for its tier; 0: as many as the tier wants.
 	LicensedCopies uint32 `protobuf:"varint,55,opt,name=licensed_copies,json=licensedCopies,proto3" json:"licensed_copies,omitempty"`
 	// Byte ranges below committed_end that no commit has referred to, because commits arrive out of order. Ascending.
@@ -1072,6 +1074,13 @@ func (x *VolumeRow) GetSealedUnixMs() int64 {
 func (x *VolumeRow) GetEmptiedAt() uint64 {
 	if x != nil {
 		return x.EmptiedAt
+	}
+	return 0
+}
+
+func (x *VolumeRow) GetEvictedAt() uint64 {
+	if x != nil {
+		return x.EvictedAt
 	}
 	return 0
 }
@@ -1466,6 +1475,7 @@ type ExpiryRow struct {
 	// Both clocks when version 5 began. They give the age of a file from before.
 	UpgradedMs     uint64           `protobuf:"varint,7,opt,name=upgraded_ms,json=upgradedMs,proto3" json:"upgraded_ms,omitempty"`
 	UpgradedUnixMs int64            `protobuf:"varint,8,opt,name=upgraded_unix_ms,json=upgradedUnixMs,proto3" json:"upgraded_unix_ms,omitempty"`
+	Scanned        string           `protobuf:"bytes,12,opt,name=scanned,proto3" json:"scanned,omitempty"` // key of the scan row that had the last turn
 	Totals         *LifecycleTotals `protobuf:"bytes,9,opt,name=totals,proto3" json:"totals,omitempty"`
 	Reported       *LifecycleTotals `protobuf:"bytes,10,opt,name=reported,proto3" json:"reported,omitempty"`
 	ReportedMs     uint64           `protobuf:"varint,11,opt,name=reported_ms,json=reportedMs,proto3" json:"reported_ms,omitempty"` // the totals at the newest event about them, and its time
@@ -1557,6 +1567,13 @@ func (x *ExpiryRow) GetUpgradedUnixMs() int64 {
 		return x.UpgradedUnixMs
 	}
 	return 0
+}
+
+func (x *ExpiryRow) GetScanned() string {
+	if x != nil {
+		return x.Scanned
+	}
+	return ""
 }
 
 func (x *ExpiryRow) GetTotals() *LifecycleTotals {
@@ -2146,10 +2163,11 @@ type ClusterRow struct {
 	TermStarts []*TermStart `protobuf:"bytes,90,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`
 	// Replica generations that this log has left out, in ascending order, 256 ranges at most. A copy that
 	// has one of them was made by a master whose part of the log is lost: it is never deleted.
-	NeverGiven    []*VolumeRange `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
-	Pins          []*BackupPin   `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"` // oldest first
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NeverGiven      []*VolumeRange `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
+	Pins            []*BackupPin   `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"`                                               // oldest first
+	ExpiredSnapshot uint64         `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ClusterRow) Reset() {
@@ -2348,6 +2366,13 @@ func (x *ClusterRow) GetPins() []*BackupPin {
 		return x.Pins
 	}
 	return nil
+}
+
+func (x *ClusterRow) GetExpiredSnapshot() uint64 {
+	if x != nil {
+		return x.ExpiredSnapshot
+	}
+	return 0
 }
 
 type TermStart struct {
@@ -3547,7 +3572,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xcd\x05\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xec\x05\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -3572,7 +3597,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"retired_at\x18\x0e \x01(\x04R\tretiredAt\x12$\n" +
 	"\x0esealed_unix_ms\x18\x0f \x01(\x03R\fsealedUnixMs\x12\x1d\n" +
 	"\n" +
-	"emptied_at\x18\x10 \x01(\x04R\temptiedAt\x12'\n" +
+	"emptied_at\x18\x10 \x01(\x04R\temptiedAt\x12\x1d\n" +
+	"\n" +
+	"evicted_at\x18\x11 \x01(\x04R\tevictedAt\x12'\n" +
 	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
@@ -3611,7 +3638,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1d\n" +
 	"\n" +
 	"from_stamp\x18\x03 \x01(\x04R\tfromStamp\x12!\n" +
-	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\x92\x03\n" +
+	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\xac\x03\n" +
 	"\tExpiryRow\x12\x1d\n" +
 	"\n" +
 	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x17\n" +
@@ -3622,7 +3649,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0eunindexed_from\x18\x06 \x01(\tR\runindexedFrom\x12\x1f\n" +
 	"\vupgraded_ms\x18\a \x01(\x04R\n" +
 	"upgradedMs\x12(\n" +
-	"\x10upgraded_unix_ms\x18\b \x01(\x03R\x0eupgradedUnixMs\x123\n" +
+	"\x10upgraded_unix_ms\x18\b \x01(\x03R\x0eupgradedUnixMs\x12\x18\n" +
+	"\ascanned\x18\f \x01(\tR\ascanned\x123\n" +
 	"\x06totals\x18\t \x01(\v2\x1b.tiercel.v1.LifecycleTotalsR\x06totals\x127\n" +
 	"\breported\x18\n" +
 	" \x01(\v2\x1b.tiercel.v1.LifecycleTotalsR\breported\x12\x1f\n" +
@@ -3678,7 +3706,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xe9\a\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\x94\b\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -3713,7 +3741,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"termStarts\x128\n" +
 	"\vnever_given\x18[ \x03(\v2\x17.tiercel.v1.VolumeRangeR\n" +
 	"neverGiven\x12)\n" +
-	"\x04pins\x18\\ \x03(\v2\x15.tiercel.v1.BackupPinR\x04pins\"5\n" +
+	"\x04pins\x18\\ \x03(\v2\x15.tiercel.v1.BackupPinR\x04pins\x12)\n" +
+	"\x10expired_snapshot\x18] \x01(\x04R\x0fexpiredSnapshot\"5\n" +
 	"\tTermStart\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xb3\x04\n" +

@@ -77,11 +77,14 @@ func (PinKind) EnumDescriptor() ([]byte, []int) {
 
 // BackupPin keeps every volume that had live data at some log index from `id` to `snapshot`.
 type BackupPin struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`                                        // log index at which it was made
-	Snapshot      uint64                 `protobuf:"varint,2,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                            // log index of the backup; 0 while its snapshot is being taken
-	ExpiresAtMs   uint64                 `protobuf:"varint,3,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"` // on the clock of ExpiryRow
-	UntilUnixMs   int64                  `protobuf:"varint,4,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"` // the earliest date at which it expires, for display
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`                                        // log index at which it was made
+	Snapshot    uint64                 `protobuf:"varint,2,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                            // log index of the backup; 0 while its snapshot is being taken
+	ExpiresAtMs uint64                 `protobuf:"varint,3,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"` // on the clock of ExpiryRow
+	UntilUnixMs int64                  `protobuf:"varint,4,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"` // the earliest date at which it expires, for display
+	// Of the backup from which the cluster was restored: it also holds all volumes with a lower id. The catalog does not
+	// know to which of them later backups refer.
+	VolumesBelow  uint64 `protobuf:"varint,5,opt,name=volumes_below,json=volumesBelow,proto3" json:"volumes_below,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +143,13 @@ func (x *BackupPin) GetExpiresAtMs() uint64 {
 func (x *BackupPin) GetUntilUnixMs() int64 {
 	if x != nil {
 		return x.UntilUnixMs
+	}
+	return 0
+}
+
+func (x *BackupPin) GetVolumesBelow() uint64 {
+	if x != nil {
+		return x.VolumesBelow
 	}
 	return 0
 }
@@ -496,12 +506,13 @@ var File_messages_space_proto protoreflect.FileDescriptor
 const file_messages_space_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/space.proto\x12\n" +
-	"tiercel.v1\"\x7f\n" +
+	"tiercel.v1\"\xa4\x01\n" +
 	"\tBackupPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\x04R\bsnapshot\x12\"\n" +
 	"\rexpires_at_ms\x18\x03 \x01(\x04R\vexpiresAtMs\x12\"\n" +
-	"\runtil_unix_ms\x18\x04 \x01(\x03R\vuntilUnixMs\"N\n" +
+	"\runtil_unix_ms\x18\x04 \x01(\x03R\vuntilUnixMs\x12#\n" +
+	"\rvolumes_below\x18\x05 \x01(\x04R\fvolumesBelow\"N\n" +
 	"\x06SetPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\x04R\bsnapshot\x12\x18\n" +

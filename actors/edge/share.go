@@ -21,8 +21,7 @@ func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages
 	if tier == model.TierUnset {
 		tier = model.Tier(s.GetTierOf())
 	}
-	if err != nil || s.ClusterVersion < upgrade.Pins || model.Tier(s.Row.Tier) != tier || len(s.Away) > 0 ||
-		s.Row.ManifestExtents > maxSharedExtents {
+	if err != nil || s.ClusterVersion < upgrade.Pins || model.Tier(s.Row.Tier) != tier || len(s.Away) > 0 {
 		return nil
 	}
 	for _, v := range s.Volumes {
@@ -33,9 +32,6 @@ func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages
 	}
 	return s
 }
-
-// maxSharedExtents bounds the references that one log entry adds for a copy. That is 512 GiB in full extents.
-const maxSharedExtents = 1 << 16
 
 // share commits a copy that refers to the records of its source. It reads the body only if a digest needs it.
 func (p *putting) share(ctx context.Context, source *messages.StatReply) (*messages.PutReply, error) {

@@ -131,7 +131,7 @@ func TestNew_HaltsOnRowsItCannotRead(t *testing.T) {
 		"unnamed session":      {"s/1", ""},
 		"damaged tenant":       {"t/x", "\xff"},
 		"applied":              {"a", "7"},
-		"unknown prefix":       {"q/1", ""},
+		"unknown prefix":       {"Z/1", ""},
 		"unknown key":          {"zz", ""},
 		"newer cluster":        {"c", encode(t, &messages.ClusterRow{ClusterVersion: upgrade.Newest + 1})},
 	} {

@@ -130,6 +130,7 @@ func (c *Catalog) takeParts(id uint64, row *messages.FileRow, parts []composePar
 	for _, p := range parts {
 		c.writeManifest(id, row.ManifestExtents, p.row.Extents)
 		row.ManifestExtents += uint64(len(p.row.Extents))
+		shared := c.dropSharer(p.row.Manifest)
 		for n := uint32(0); p.row.Manifest != 0; n++ {
 			extents := c.chunk(p.row.Manifest, n)
 			if extents == nil {
@@ -137,7 +138,9 @@ func (c *Catalog) takeParts(id uint64, row *messages.FileRow, parts []composePar
 			}
 			c.writeManifest(id, row.ManifestExtents, extents)
 			row.ManifestExtents += uint64(len(extents))
-			c.remove(manifestKey(p.row.Manifest, n))
+			if !shared {
+				c.remove(manifestKey(p.row.Manifest, n))
+			}
 		}
 	}
 }

@@ -53,7 +53,11 @@ func (c *Catalog) plan(tenant, path string, row *messages.FileRow) lifecycle.Pla
 		return lifecycle.Plan{}
 	}
 	p := c.planBy(c.lifecycle[tenant], tenant, path, row)
-	switch l := c.linkOver(tenant, path); {
+	l := c.linkOver(tenant, path)
+	if l != nil && l.row.Scope.TwoWay && p.Tier < row.Tier {
+		p.MoveAt, p.Tier = 0, 0 // or clusters with different rules would move the file to and fro
+	}
+	switch {
 	case row.DeleteMarker && p.RemoveAt != 0 && c.before(tenant, path, row.VersionID()) != nil,
 		strings.HasPrefix(path, model.PartsDir) && c.exists(fileKey(tenant, recordOf(path))):
 		p.RemoveAt = 0
@@ -151,14 +155,14 @@ func (c *Catalog) scan(prefix string) {
 	c.set(prefixScan+prefix, prefix)
 }
 
-// scanRows continues the scans for up to `budget` rows. The scan of all files comes last, so that it does not delay the
-// others.
+// scanRows continues the scans for up to `budget` rows. They take turns, so that no tenant can hold up the others.
 func (c *Catalog) scanRows(budget int) {
-	for budget > 0 && c.scans > 0 && c.halted == nil {
-		scan, next := c.seek(prefixScan + prefixFile + "\x00")
+	for x := c.expiry; budget > 0 && c.scans > 0 && c.halted == nil; budget-- {
+		scan, next := c.seek(max(x.Scanned+"\x00", prefixScan))
 		if !strings.HasPrefix(scan, prefixScan) {
 			scan, next = c.seek(prefixScan)
 		}
+		x.Scanned = scan
 		prefix := strings.TrimPrefix(scan, prefixScan)
 		key, _ := c.seek(next)
 		for ; budget > 0 && strings.HasPrefix(key, prefix); key, _ = c.seek(key + "\x00") {
@@ -167,10 +171,8 @@ func (c *Catalog) scanRows(budget int) {
 		}
 		if strings.HasPrefix(key, prefix) {
 			c.set(scan, key)
-			return
+		} else if c.remove(scan) {
+			c.scans--
 		}
-		c.remove(scan)
-		c.scans--
-		budget--
 	}
 }

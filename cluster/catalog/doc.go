@@ -13,7 +13,7 @@
 //     people are not part of the state: a refusal is stored as a reason with its facts.
 //   - A tenant's usage is the sum of its files. A volume's live bytes are the sum of the distinct records to which file
 //     and manifest rows refer, and each such reference has a reference row.
-//   - Exactly one file, upload or garbage row refers to a manifest.
+//   - A manifest belongs to one upload, to one garbage row, or to as many files as its share row counts.
 //   - One entry does a bounded amount of work, however large the file is that it deletes or replaces.
 //
 // Volumes, tenants, sessions and uploads are cached as structs. New derives them from the rows, and each batch writes

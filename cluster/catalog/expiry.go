@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -178,13 +177,15 @@ func (c *Catalog) evict(e entry, evict *messages.Evict) *messages.CommandResult 
 		if !ok {
 			break
 		}
-		if rows == expiryRowsPerEntry || len(needs) == 0 {
+		if rows >= expiryRowsPerEntry || len(needs) == 0 {
 			res.Details = map[string]string{"next": key}
 			break
 		}
 		next = key + "\x00"
 		tenant, path := SplitFileKey(owner[len(prefixFile):])
-		if row := c.fileAt(owner); c.plan(tenant, path, row).EvictRank != 0 && c.relieves(row, needs) {
+		row := c.fileAt(owner)
+		rows += int(row.GetManifestExtents() / ManifestChunkExtents)
+		if c.plan(tenant, path, row).EvictRank != 0 && c.relieves(e, row, needs) {
 			c.deleteByRule(e, tenant, path)
 			c.totals().Evicted = c.totals().Evicted.Plus(1, row.SizeBytes)
 			res.Id++
@@ -194,21 +195,24 @@ func (c *Catalog) evict(e entry, evict *messages.Evict) *messages.CommandResult 
 	return res
 }
 
-// relieves reports whether a file has bytes on workers that need space, and subtracts them from their needs.
-// Bytes that a backup holds do not count: they would not be freed.
-func (c *Catalog) relieves(row *messages.FileRow, needs map[string]uint64) (some bool) {
-	for _, e := range c.Extents(row) {
-		v := c.volumes[e.Volume].row
-		if compaction.Pinned(c.cluster.Pins, v) {
-			continue
-		}
-		for _, m := range v.Members {
+// relieves reports whether a file has bytes on workers that need space. If so, it subtracts them from their needs, and
+// marks the file's volumes as evicted from.
+func (c *Catalog) relieves(e entry, row *messages.FileRow, needs map[string]uint64) (some bool) {
+	extents := c.Extents(row)
+	for _, x := range extents {
+		for _, m := range c.volumes[x.Volume].row.Members {
 			need, short := needs[m.Node]
-			if some = some || short; need > e.RecordBytes {
-				needs[m.Node] -= e.RecordBytes
+			if some = some || short; need > x.RecordBytes {
+				needs[m.Node] -= x.RecordBytes
 			} else {
 				delete(needs, m.Node)
 			}
+		}
+	}
+	for _, x := range extents {
+		if v := c.volumes[x.Volume]; some {
+			v.row.EvictedAt = e.index
+			c.changed(v)
 		}
 	}
 	return some

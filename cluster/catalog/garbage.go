@@ -4,9 +4,38 @@ import (
 	"tiercel/cluster/model"
 )
 
-// discard makes a manifest garbage when nothing refers to it any more. sweep releases its records a few at a time, so
-// that no single entry does work in proportion to the size of a file.
+// sharers returns how many file rows have a manifest beside the first.
+func (c *Catalog) sharers(manifest uint64) uint64 {
+	value, _ := c.ix.Get(idKey(prefixShare, manifest))
+	n, _ := parseHex(value, 16)
+	return n
+}
+
+// addOwner counts one more file row for a manifest, whose last owner may have discarded it in this entry.
+func (c *Catalog) addOwner(manifest uint64) {
+	if c.remove(idKey(prefixGarbage, manifest)) {
+		c.garbage--
+		return
+	}
+	c.set(idKey(prefixShare, manifest), hex(c.sharers(manifest)+1, 16))
+}
+
+// dropSharer counts one file row less for a manifest that has several, and reports whether it had.
+func (c *Catalog) dropSharer(manifest uint64) bool {
+	n := c.sharers(manifest)
+	if n > 1 {
+		c.set(idKey(prefixShare, manifest), hex(n-1, 16))
+		return true
+	}
+	return c.remove(idKey(prefixShare, manifest))
+}
+
+// discard takes an owner from a manifest, and makes it garbage if that was the last. sweep releases its records a few
+// at a time, so that no single entry does work in proportion to the size of a file.
 func (c *Catalog) discard(manifest uint64) {
+	if c.dropSharer(manifest) {
+		return
+	}
 	c.set(idKey(prefixGarbage, manifest), hex(0, 8))
 	c.garbage++
 }

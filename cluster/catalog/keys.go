@@ -34,6 +34,7 @@ const (
 	prefixReference   = "r/"
 	prefixDeadline    = "d/"
 	prefixSchedule    = "k/"
+	prefixShare       = "M/"
 	prefixScan        = "z/"
 	prefixEvent       = "y/"
 	prefixRecovered   = "q/" // dropped volumes of which a recovery may still find a copy

@@ -185,16 +185,55 @@ func TestEvict_TakesTheOldestFilesOfTier3UnderARuleOnTheDiskInNeed(t *testing.T)
 	assert.EqualValues(t, 20, events[0].Files.Bytes)
 }
 
-func TestEvict_SkipsFilesWhoseSpaceABackupWouldKeep(t *testing.T) {
+func TestEvict_FreesSpaceThoughABackupRefersToIt(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(withSettings(settings.Defaults()))
-	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/", Evict: true}))
-	r.mustDo(r.putInto(3, "/held", 10))
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/c/", Evict: true}))
+	other := r.mustDo(createVolume(model.TierRebuildable, "n-1")).Id
+	r.mustDo(r.putInto(3, "/c/evicted", 10))
+	r.mustDo(r.putInto(other, "/deleted", 10))
 	r.mustDo(setPin(&messages.SetPin{Id: r.mustDo(setPin(&messages.SetPin{})).Id, Snapshot: r.index}))
 	r.pass(time.Second)
-	r.mustDo(r.putInto(r.mustDo(createVolume(model.TierRebuildable, "n-1")).Id, "/new", 10))
 	r.mustDo(evict(1000))
-	assert.Equal(t, []string{"/held=10"}, r.versions())
+	r.mustDo(deleteFile("/deleted", nil))
+	r.retired(3)
+	r.retired(other)
+	r.mustDo(dropVolume(3, 1))
+	r.refuses(model.CodeConflict, dropVolume(other, 1))
+}
+
+func TestLifecycle_SparesLostAndFoundUnlessARuleNamesIt(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.put("/lost+found/2/a", 1))
+	r.mustDo(expireAfter("/", 1))
+	r.pass(time.Minute)
+	assert.Len(t, r.versions(), 1)
+	r.mustDo(expireAfter("/lost+found/", 1))
+	r.pass(time.Second)
+	assert.Empty(t, r.versions())
+}
+
+func TestLifecycle_ARuleThatKeepsChangingDoesNotHoldUpOthers(t *testing.T) {
+	r := newRig(t)
+	r.load(1500, func(i int) *messages.Command { return r.put(fmt.Sprint("/a/", i), 1) })
+	r.mustDo(r.put("/z/f", 1))
+	r.mustDo(expireAfter("/z/", 1))
+	for i := range uint64(3) {
+		r.mustDo(expireAfter("/a/", 1000+i))
+		r.mustDo(r.expire(time.Second))
+	}
+	assert.Nil(t, r.c.Version("default", "/z/f", 0))
+}
+
+func TestLifecycle_MovesFilesOfATwoWayLinkOnlyToALessValuableTier(t *testing.T) {
+	a, _ := linkedRigs(t, true)
+	a.mustDo(a.putInto(a.mustDo(createVolume(model.TierRebuildable, "n-1")).Id, "/m/cheap", 10))
+	a.mustDo(a.put("/m/critical", 10))
+	a.mustDo(setRule(&messages.LifecycleRule{Prefix: "/m/", MoveToTier: 2}))
+	a.pass(time.Second)
+	moves := a.c.Page(&messages.List{Of: messages.List_DUE_MOVES}).Moves
+	require.Len(t, moves, 1)
+	assert.Equal(t, "/m/critical", moves[0].Path)
 }
 
 func TestLifecycle_MovesAFileOnlyWhileARuleAsksForItAndKeepsItsAge(t *testing.T) {

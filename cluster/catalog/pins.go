@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"slices"
-	"strconv"
 
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
@@ -12,7 +11,7 @@ import (
 // unfinishedPinSeconds is how long the pin of a backup lasts while its snapshot makes no progress.
 const unfinishedPinSeconds = 30
 
-// setPin makes, renews, completes or releases the pin of a backup. The result's id is 0 if backups get no pin.
+// setPin makes, renews, completes or releases the pin of a backup. The result's id is 0 if the backup gets no pin.
 func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult {
 	cluster := c.nextCluster()
 	keep := min(cluster.GetSettings().GetBackupKeepSeconds(), model.MaxKeepSeconds)
@@ -21,10 +20,8 @@ func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult 
 	case i >= 0:
 	case set.GetId() != 0 || set.GetRelease():
 		return refuse("no_pin", "id", decimal(set.GetId()))
-	case keep == 0:
+	case keep == 0 || len(cluster.Pins) >= MaxBackupPins:
 		return &messages.CommandResult{}
-	case len(cluster.Pins) >= MaxBackupPins:
-		return refuse("pins_full", "pins", strconv.Itoa(MaxBackupPins))
 	default:
 		i, cluster.Pins = len(cluster.Pins), append(cluster.Pins, &messages.BackupPin{Id: e.index})
 	}
@@ -50,8 +47,25 @@ func (c *Catalog) expirePins() {
 	over := func(p *messages.BackupPin) bool { return p.ExpiresAtMs <= c.expiry.RunningMs }
 	if slices.ContainsFunc(c.cluster.Pins, over) {
 		cluster := c.nextCluster()
+		for _, pin := range cluster.Pins {
+			if over(pin) {
+				cluster.ExpiredSnapshot = max(cluster.ExpiredSnapshot, pin.Snapshot)
+			}
+		}
 		cluster.Pins = slices.DeleteFunc(cluster.Pins, over)
 		c.setCluster(cluster)
+	}
+}
+
+// keepRestored completes the pin that a backup has in its own snapshot, in the cluster row of a restored catalog. So
+// this backup and later ones can still be restored, should it turn out to be the wrong one.
+func (c *Catalog) keepRestored(e entry, cluster *messages.ClusterRow) {
+	keep := min(cluster.GetSettings().GetBackupKeepSeconds(), model.MaxKeepSeconds)
+	for _, pin := range cluster.Pins {
+		if pin.Snapshot == 0 {
+			pin.Snapshot, pin.VolumesBelow = c.applied, cluster.NextVolume
+			pin.ExpiresAtMs, pin.UntilUnixMs = c.expiry.RunningMs+keep*1000, e.cmd.ProposedUnixMs+int64(keep)*1000
+		}
 	}
 }
 

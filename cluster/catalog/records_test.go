@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
 	"tiercel/cluster/upgrade"
@@ -84,6 +86,39 @@ func TestRecords_AreCountedOnceAndLiveUntilTheLastReferenceEnds(t *testing.T) {
 		assert.Zero(t, r.volume(1).LiveBytes)
 		assert.Zero(t, r.ix.count("r/"))
 	}
+}
+
+func TestCopy_OfALargeFileAddsNoRowsForItsExtents(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.put("/parts/a", bodies(200)...))
+	rows := r.ix.Len()
+	r.mustDo(r.copyOf("/parts/a", "/parts/b"))
+	r.mustDo(r.copyOf("/parts/a", "/kept"))
+	assert.Equal(t, rows+3, r.ix.Len())
+	part := func(name string) *messages.ComposePart {
+		return &messages.ComposePart{Name: name, Version: r.c.Version("default", "/parts/"+name, 0).Version}
+	}
+	kept := r.c.Version("default", "/kept", 0)
+	r.mustDo(compose(file("/twice", 2*kept.SizeBytes), part("a"), part("b")))
+	r.mustDo(deleteFile("/twice", nil))
+	r.pass(time.Second)
+	assert.Len(t, r.c.Extents(kept), 200)
+}
+
+func TestRestore_KeepsTheVolumesOfItsBackupAndOfLaterOnes(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(withSettings(settings.Defaults()))
+	r.mustDo(setPin(&messages.SetPin{}))
+	next := r.c.Cluster().NextVolume
+	r.mustDo(&messages.Command{Kind: &messages.Command_RecoverCatalog{
+		RecoverCatalog: &messages.RecoverCatalog{Generation: 3, Fork: "f"},
+	}})
+	r.mustDo(r.expire(23 * time.Hour))
+	cluster := r.c.Cluster()
+	for id, held := range map[uint64]bool{1: true, next + catalog.RecoveryGap: true, cluster.NextVolume: false} {
+		assert.Equal(t, held, compaction.Pinned(cluster.Pins, &messages.VolumeRow{Id: id}), "volume %d", id)
+	}
+	assert.True(t, catalog.MayBeData(cluster, next+catalog.RecoveryGap), "generation 2 may have made it")
 }
 
 func TestCopy_IsRefusedUnlessItsSourceHasItsContentAndTier(t *testing.T) {

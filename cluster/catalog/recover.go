@@ -37,11 +37,12 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	}
 	row := c.nextCluster()
 	row.Generation, row.Fork = rec.Generation, rec.Fork
-	row.SetAside = append(row.SetAside, &messages.VolumeRange{
-		From: row.NextVolume, Below: row.NextVolume + RecoveryGap,
-	})
-	row.NextVolume += RecoveryGap
-	row.NextReplicaGen += RecoveryGap
+	// Each generation in between may have been a recovery, too.
+	gap := RecoveryGap * min(rec.Generation-old.Generation, MaxRecoveries)
+	row.SetAside = append(row.SetAside, &messages.VolumeRange{From: row.NextVolume, Below: row.NextVolume + gap})
+	row.NextVolume += gap
+	row.NextReplicaGen += gap
+	c.keepRestored(e, row)
 	row.AdoptBelow = row.NextReplicaGen
 	row.Brake = nil // it was engaged because of workers of the old generation
 	c.setCluster(row)

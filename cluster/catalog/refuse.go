@@ -49,10 +49,7 @@ var refusals = map[reason]refusal{
 	"lifecycle_full": {model.CodeConflict, "a tenant can have at most {rules} lifecycle rules; remove one first"},
 	"not_due":        {model.CodeConflict, "no lifecycle rule asks for this change of tier any more"},
 	"no_pin":         {model.CodeNotFound, "no space is kept for a backup {id}; 'tiercel backup ls' lists the backups"},
-	"pins_full": {model.CodeConflict,
-		"{pins} backups are kept restorable, which is the limit; run 'tiercel backup release ID', " +
-			"and lower backup.keep_seconds"},
-	"volume_pinned": {model.CodeConflict, "a backup refers to volume {volume}"},
+	"volume_pinned":  {model.CodeConflict, "a backup refers to volume {volume}"},
 	"has_versions": {model.CodeConflict,
 		"{prefix} still has old versions; suspend versioning, and let them expire or delete them first"},
 	"no_link": {model.CodeNotFound,

@@ -184,12 +184,13 @@ func (a *audit) tenants() {
 	}
 }
 
-// eachManifest checks that every manifest is complete and has exactly one owner.
+// eachManifest checks that every manifest is complete and has as many owners as it counts.
 func (a *audit) eachManifest() {
 	for id, m := range a.manifests {
 		switch {
-		case len(m.owners) != 1:
-			a.problem("manifest %d is named by %d rows %q instead of one", id, len(m.owners), m.owners)
+		case uint64(len(m.owners)) != 1+a.c.sharers(id) || m.garbage && len(m.owners) > 1:
+			a.problem("manifest %d is named by %d rows %q instead of %d", id, len(m.owners), m.owners,
+				1+a.c.sharers(id))
 		case m.chunks != int(m.end-m.begin):
 			a.problem("manifest %d of %s has %d chunks between %d and %d", id, m.owners[0], m.chunks, m.begin, m.end)
 		case m.garbage && (m.chunks > 0 && m.begin != m.first):

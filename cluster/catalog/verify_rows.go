@@ -50,6 +50,9 @@ func (a *audit) row(key, value string) {
 		a.idempotencyRow(key, rest, value)
 	case prefixAge:
 		a.ageRow(key, rest, value)
+	case prefixShare:
+		id, _ := parseHex(rest, 16)
+		sum(a.manifests, id)
 	case prefixReference:
 		a.references--
 	case prefixDeadline:

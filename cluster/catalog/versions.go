@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -150,10 +151,14 @@ func (c *Catalog) renew(row *messages.FileRow, version uint64) {
 	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.born(), 0
 }
 
-// share gives a row that was copied from another one a manifest of its own, with an unused id, if it needs one. Both
-// rows then refer to the same records.
+// share lets a row that was copied from another one refer to the same records. Both have the same manifest, if any.
+// Before cluster version 5 the row gets a copy of it, with the unused id `manifest`.
 func (c *Catalog) share(row *messages.FileRow, manifest uint64) {
 	if row.Manifest == 0 {
+		return
+	}
+	if c.since(upgrade.Pins) {
+		c.addOwner(row.Manifest)
 		return
 	}
 	for first := uint64(0); first < row.ManifestExtents; first += ManifestChunkExtents {

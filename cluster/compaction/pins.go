@@ -8,9 +8,18 @@ import (
 	"tiercel/messages"
 )
 
-// Holds reports whether the backup of a pin may refer to a volume.
+// Holds reports whether a pin keeps a volume: if its backup may refer to the volume, unless files were evicted from the
+// volume since. Otherwise a cache would keep its space from tier 1 for as long as backups overlap.
 func Holds(pin *messages.BackupPin, row *messages.VolumeRow) bool {
-	return (pin.Snapshot == 0 || row.CreatedAt <= pin.Snapshot) && (row.LiveBytes > 0 || row.EmptiedAt > pin.Id)
+	referred := (pin.Snapshot == 0 || row.CreatedAt <= pin.Snapshot) && (row.LiveBytes > 0 || row.EmptiedAt > pin.Id)
+	return (referred || row.Id < pin.VolumesBelow) && row.EvictedAt < pin.Id
+}
+
+// OpenAtBackup reports whether a volume has been open since before a backup. It should be sealed, or the backup would
+// hold all that is written to it later.
+func OpenAtBackup(pins []*messages.BackupPin, row *messages.VolumeRow) bool {
+	return row.State == messages.VolumeState_OPEN &&
+		slices.ContainsFunc(pins, func(pin *messages.BackupPin) bool { return row.CreatedAt <= pin.Snapshot })
 }
 
 // Pinned reports whether any backup may refer to a volume.

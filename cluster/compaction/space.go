@@ -12,11 +12,12 @@ import (
 
 // Space is what decides which dead space can be freed, and which must be.
 type Space struct {
-	Rows      []*messages.VolumeRow
-	Settings  *messages.Settings
-	Backups   []*messages.BackupPin
-	RunningMs uint64 // the expiry clock
-	Evictable bool   // a lifecycle rule allows to evict some files
+	Rows            []*messages.VolumeRow
+	Settings        *messages.Settings
+	Backups         []*messages.BackupPin
+	RunningMs       uint64 // the expiry clock
+	ExpiredSnapshot uint64 // as in the ClusterRow
+	Evictable       bool   // a lifecycle rule allows to evict some files
 	// Squeezed has the workers whose disks stay short of space after ordinary compaction and eviction.
 	Squeezed map[string]bool
 	// Readers has the pins of readers on emptied volumes, by node.
@@ -24,24 +25,30 @@ type Space struct {
 	Disks   map[string]*messages.CapacityReport // by worker
 }
 
-func (s *Space) shortfall(node string, freeing uint64) uint64 {
+func (s *Space) shortfall(node string, freeing int64) uint64 {
 	return placement.Shortfall(s.Disks[node], s.Settings.GetFullUsedShare(), freeing)
 }
 
 // Short reports whether the disk of a worker is short of space.
 func (s *Space) Short(node string) bool { return s.shortfall(node, 0) > 0 }
 
-// Movable returns the rows that Plan should look at. It leaves out the emptied volumes that pins hold. On a disk that
-// is short of space it also leaves out the sealed volumes that a backup holds: to compact them would take more space.
+// Movable returns the rows that Plan should look at. It leaves out the emptied volumes that pins hold, and most sealed
+// volumes that a backup holds: to compact them takes more space until the backup expires.
 func (s *Space) Movable() []*messages.VolumeRow {
 	read := s.read()
 	return slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
 		if Emptied(row) {
 			return read[row.Id] || Pinned(s.Backups, row)
 		}
-		return row.State == messages.VolumeState_SEALED && Pinned(s.Backups, row) && !Damaged(row) &&
-			(row.LiveBytes == 0 || onShortDisk(row, s.Short))
+		return row.State == messages.VolumeState_SEALED && Pinned(s.Backups, row) && !Damaged(row) && !s.overdue(row)
 	})
+}
+
+// overdue reports whether a volume should be compacted although a backup holds it. An earlier backup has held it, too,
+// so backups overlap and it may never be free of them. Its disks must have room for both copies.
+func (s *Space) overdue(row *messages.VolumeRow) bool {
+	return row.LiveBytes > 0 && row.CreatedAt <= s.ExpiredSnapshot &&
+		!onShortDisk(row, func(node string) bool { return s.shortfall(node, -MaxRetiring*row.LiveBytes) > 0 })
 }
 
 // read returns the volumes that readers have pinned.
@@ -82,11 +89,16 @@ func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 // Needs returns the workers that stay short of space after ordinary compaction, in the order of nodes, and how many
 // bytes should be freed on each: by eviction if possible, else by compacting volumes with less dead content.
 func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
-	freeing, read := make(map[string]uint64), s.read()
+	freeing, read := make(map[string]int64), s.read()
 	for _, row := range s.Rows {
-		if s.freeable(row, Short) && !read[row.Id] && !Pinned(s.Backups, row) {
-			for _, m := range row.Members {
-				freeing[m.Node] += deadBytes(row)
+		if !s.freeable(row, Short) || Pinned(s.Backups, row) {
+			continue
+		}
+		for _, m := range row.Members {
+			// A download will end. It is no reason to evict more files, unless tier 1 is about to be rejected.
+			if d := s.Disks[m.Node]; !read[row.Id] || d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
+				model.TierCritical) >= int64(placement.RoomForVolume(d.TotalBytes)) {
+				freeing[m.Node] += int64(deadBytes(row))
 			}
 		}
 	}
@@ -124,11 +136,10 @@ func (s *Space) Report() *messages.SpaceReport {
 	}
 	for _, row := range s.Rows {
 		dead[row.Id] = deadBytes(row) * uint64(len(row.Members))
-		if !Pinned(lasting, row) {
+		if s.Evictable && row.Tier == uint32(model.TierRebuildable) {
+			r.FreeableBytes += dead[row.Id] + uint64(row.LiveBytes)*uint64(len(row.Members))
+		} else if !Pinned(lasting, row) {
 			r.FreeableBytes += dead[row.Id]
-			if s.Evictable && row.Tier == uint32(model.TierRebuildable) {
-				r.FreeableBytes += uint64(row.LiveBytes) * uint64(len(row.Members))
-			}
 		}
 		wanted := s.freeable(row, Squeezed) && onShortDisk(row, s.Short)
 		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {

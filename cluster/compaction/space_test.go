@@ -42,11 +42,22 @@ func TestNeeds_CountOnlyTheDeadBytesThatWillBeFreed(t *testing.T) {
 	assert.Len(t, s.Needs(nodes), 1, "a backup keeps the dead bytes")
 }
 
-func TestMovable_LeavesABackupsVolumesAloneOnlyIfSpaceIsShort(t *testing.T) {
-	for used, movable := range map[uint64]int{500: 1, 950: 0} {
-		s := spaceOf(used, 50)
-		s.Backups = dayLongBackup
-		assert.Len(t, s.Movable(), movable, "%d MiB are used", used)
+func TestMovable_TakesABackupsVolumeOnlyIfBackupsOverlapAndThereIsRoom(t *testing.T) {
+	for _, c := range []struct {
+		used, expired uint64
+		movable       int
+	}{{500, 0, 0}, {500, 3, 1}, {700, 3, 0}} {
+		s := spaceOf(c.used, 50)
+		s.Backups, s.ExpiredSnapshot = dayLongBackup, c.expired
+		assert.Len(t, s.Movable(), c.movable, "%+v", c)
+	}
+}
+
+func TestNeeds_WaitForADownloadUnlessTier1IsRunningOut(t *testing.T) {
+	for used, needs := range map[uint64]int{900: 0, 990: 1} {
+		s := spaceOf(used, 0, 0)
+		s.Readers = map[string][]*messages.ReaderPin{"a": {{Volumes: []uint64{1, 2}}}}
+		assert.Len(t, s.Needs([]string{"a"}), needs, "%d MiB are used", used)
 	}
 }
 

@@ -27,10 +27,11 @@ func Routine(e *messages.EventRow) bool {
 		(e.Kind == messages.EventRow_JOB_STARTED || e.JobState == messages.JobState_DONE)
 }
 
-// Repeats reports whether next is the same failure as the last event, in one more volume. One bad disk would otherwise
-// push all other events out.
+// Repeats reports whether next is the same failure as the last event, in one more volume, or one more change of the
+// same tenant's rules. One bad disk or one script would otherwise push all other events out.
 func Repeats(last, next *messages.EventRow) bool {
-	if next.Kind != messages.EventRow_COPY_DAMAGED && next.Kind != messages.EventRow_CONTENT_LOST {
+	if next.Kind != messages.EventRow_COPY_DAMAGED && next.Kind != messages.EventRow_CONTENT_LOST &&
+		(next.Kind != messages.EventRow_LIFECYCLE_CHANGED || next.Subject != last.GetSubject()) {
 		return false
 	}
 	apart := next.AtUnixMs - last.GetAtUnixMs()

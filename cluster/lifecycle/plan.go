@@ -37,14 +37,18 @@ func (r Rules) For(path string) (a Actions) {
 		if !strings.HasPrefix(path, rule.Prefix) {
 			continue
 		}
-		a.ExpireSeconds = cmp.Or(rule.ExpireAfterSeconds, a.ExpireSeconds)
 		a.AbortSeconds = cmp.Or(rule.AbortUploadsAfterSeconds, a.AbortSeconds)
-		a.Evict, a.RemoveMarkers = a.Evict || rule.Evict, a.RemoveMarkers || rule.RemoveDeleteMarkers
-		if rule.MoveToTier != 0 {
-			a.Tier, a.MoveSeconds = rule.MoveToTier, rule.MoveAfterSeconds
-		}
+		a.RemoveMarkers = a.RemoveMarkers || rule.RemoveDeleteMarkers
 		if rule.KeepVersionsSeconds != nil {
 			a.KeepSeconds = *rule.KeepVersionsSeconds
+		}
+		// These files came from other paths, and may be the only copies.
+		if strings.HasPrefix(path, model.LostFoundDir) && !strings.HasPrefix(rule.Prefix, model.LostFoundDir) {
+			continue
+		}
+		a.ExpireSeconds, a.Evict = cmp.Or(rule.ExpireAfterSeconds, a.ExpireSeconds), a.Evict || rule.Evict
+		if rule.MoveToTier != 0 {
+			a.Tier, a.MoveSeconds = rule.MoveToTier, rule.MoveAfterSeconds
 		}
 	}
 	return a

@@ -26,7 +26,7 @@ const (
 	TombstoneSeconds = 90 * 24 * 3600
 )
 
-const lostAndFound = "/lost+found/"
+const lostAndFound = model.LostFoundDir
 
 // Excluded returns the directory around a path that belongs to one cluster alone, or "".
 func Excluded(path string) string {

@@ -28,6 +28,9 @@ const (
 	PartsDir = RecordsDir + "parts/"
 )
 
+// LostFoundDir has the content that a recovery has found, and the versions that lost a conflict of a link.
+const LostFoundDir = "/lost+found/"
+
 // InRecordsDir reports whether a path or a prefix lies in RecordsDir.
 func InRecordsDir(path string) bool { return strings.HasPrefix(path, RecordsDir) }
 

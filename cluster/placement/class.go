@@ -36,13 +36,13 @@ func CompactionRoom(r *messages.CapacityReport) uint64 {
 // Shortfall returns how many bytes should be freed on a disk, once `freeing` bytes are. It is 0 unless the disk is
 // about to reject tier 3. Then it is a twentieth of the usable space more than the least, so that it is not short again
 // at once.
-func Shortfall(r *messages.CapacityReport, fullShare float64, freeing uint64) uint64 {
+func Shortfall(r *messages.CapacityReport, fullShare float64, freeing int64) uint64 {
 	if r.GetTotalBytes() == 0 || r.Failing != "" {
 		return 0
 	}
 	space := usable(r, Room(r, fullShare, model.TierCritical))
 	least := max(2*int64(RoomForVolume(r.TotalBytes)), space/100) // more than Worker.Crowded needs
-	missing := least - Room(r, fullShare, model.TierRebuildable) - int64(freeing)
+	missing := least - Room(r, fullShare, model.TierRebuildable) - freeing
 	if missing <= 0 {
 		return 0
 	}

@@ -148,6 +148,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	c.askReaders(ctx, s.Volumes)
 	c.space.Rows, c.space.Settings, c.space.Backups = s.Volumes, c.cluster.GetSettings(), c.cluster.GetPins()
 	c.space.Readers, c.space.RunningMs, c.space.Evictable = c.readerPins(), s.Expiry.GetRunningMs(), s.Evictable
+	c.space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
 	needs := c.space.Needs(c.nodes)
 	evicting := s.Evictable && c.evict(ctx, needs)
 	c.space.Squeezed = make(map[string]bool)

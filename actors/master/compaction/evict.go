@@ -12,7 +12,7 @@ type eviction struct {
 	index  uint64    // of the last command
 	rest   time.Time // earliest start of the next one
 	futile bool      // the last search over all files found none
-	// The oldest files may be on other workers, or held by a backup. The next command continues behind them.
+	// The oldest files may be on other workers. The next command continues behind them.
 	after string
 	began time.Time // when a command last started at the oldest file
 }

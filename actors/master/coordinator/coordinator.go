@@ -70,8 +70,9 @@ type Coordinator struct {
 	quotas    quotas
 	shipped   journaled
 	expiry    expiry
-	space     *messages.SpaceReport // the compactor's newest
-	freedAt   uint64                // log index of the newest command of a client that may have left dead space
+	space     *messages.SpaceReport    // the compactor's newest
+	fullSince map[model.Tier]time.Time // of the first refusal for lack of room since the last grant
+	freedAt   uint64                   // log index of the newest command of a client that may have left dead space
 
 	slowNodes []string // nodes with a slow disk, by the newest comparison
 	// wrongClocks are warnings about the clocks of nodes.
@@ -93,6 +94,7 @@ func New(cfg Config) *Coordinator {
 		cfg: cfg, View: workers.NewView(), proposals: make(map[uint64]*proposal), reason: "the master has just started",
 		latencies: make(map[string][]*messages.PeerLatency), usable: make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant), quotas: newQuotas(),
+		fullSince: make(map[model.Tier]time.Time),
 	}
 	c.volumes = volumes.New(volumes.Config{
 		Term: cfg.Term, CatalogPath: cfg.CatalogPath, WorkerPath: cfg.WorkerPath, MembershipPath: cfg.MembershipPath,

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -52,15 +53,25 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 	return true
 }
 
-// noRoom returns the error for a write for which the disks have no room. If space is about to be freed and that would
-// help, or if the compactor has not seen the newest deletions yet, the error tells the gateway to try again until the
-// write's deadline.
-func (c *Coordinator) noRoom(text string, freeingHelps bool) error {
+// reportLag is how long it may take until the compactor has noticed that a disk is full, and has reported what it does.
+const reportLag = 4 * time.Second
+
+// noRoom returns the error for a write for which the disks have no room. If space may be about to be freed, or if the
+// compactor has not seen the newest deletions yet, the error tells the gateway to try again until the write's deadline.
+func (c *Coordinator) noRoom(text string, freeing bool) error {
 	err := model.Errorf(model.CodeClusterFull, "begin", "%s", text)
-	if s := c.space; s == nil || s.Applied < c.freedAt || freeingHelps && (s.Reclaiming || s.Unpinning) {
+	if freeing || c.space == nil || c.space.Applied < c.freedAt {
 		return err.With(model.DetailReason, model.ReasonReclaiming)
 	}
 	return err
+}
+
+// freeing reports whether space may be about to be freed for a tier that has no room now.
+func (c *Coordinator) freeing(tier model.Tier, now time.Time) bool {
+	if c.fullSince[tier].IsZero() {
+		c.fullSince[tier] = now
+	}
+	return c.space.GetReclaiming() || c.space.GetUnpinning() || now.Sub(c.fullSince[tier]) < reportLag
 }
 
 // withPins adds to a text about full disks which pins hold space.

@@ -35,6 +35,10 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 				pressure = compaction.Squeezed
 			}
 		}
+		if compaction.OpenAtBackup(k.Cluster.GetPins(), row) && !sealing[row.Tier] {
+			sealing[row.Tier] = true
+			k.sealOpen(ctx, r, row, "a backup holds it")
+		}
 		if !compaction.SealToReclaim(row, end, disk, k.Cluster.GetSettings(), pressure) {
 			continue
 		}
