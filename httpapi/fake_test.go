@@ -27,6 +27,8 @@ type fakeGateway struct {
 	now          time.Time
 	backup       fakeBackup
 	pins, unpins atomic.Int64
+	renewals     atomic.Int64
+	latePins     atomic.Int64              // how many of the next pins are refused
 	lifecycle    []*messages.LifecycleRule // of all tenants
 
 	onStat   func(path string) error
@@ -206,6 +208,9 @@ func (g *fakeGateway) ReadExtent(_ context.Context, e *messages.Extent, from, to
 func (g *fakeGateway) Remote(*messages.Extent) bool { return g.remote }
 
 func (g *fakeGateway) Pin(context.Context, messages.PinKind, string, string, []*messages.Extent) (model.Pin, error) {
+	if g.latePins.Add(-1) >= 0 {
+		return nil, model.Errorf(model.CodeNotFound, "pin", "the content has moved")
+	}
 	g.pins.Add(1)
 	return &fakePin{g: g}, nil
 }
@@ -215,7 +220,7 @@ type fakePin struct {
 	once sync.Once
 }
 
-func (*fakePin) Renew(context.Context) {}
+func (p *fakePin) Renew(context.Context) { p.g.renewals.Add(1) }
 
 func (p *fakePin) Release(context.Context, time.Duration) { p.once.Do(func() { p.g.unpins.Add(1) }) }
 

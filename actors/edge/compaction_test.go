@@ -54,3 +54,23 @@ func TestClient_ReadsWhatCompactionHasMoved(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, content(bytes), n.read(t, "/models/copy"))
 }
+
+func TestClient_ACopyAddsNoRecordAndOutlivesItsSource(t *testing.T) {
+	n, _ := start(t, t.TempDir(), 0)
+	source, err := n.Put(t.Context(), put("/a", content(150_000)))
+	require.NoError(t, err)
+	receipt, err := n.Copy(t.Context(), "default", "/a", "/b", false)
+	require.NoError(t, err)
+	_, err = n.Delete(t.Context(), "default", "/a", nil)
+	require.NoError(t, err)
+
+	stored, err := n.Stat(t.Context(), "default", "/b", true)
+	require.NoError(t, err)
+	assert.EqualExportedValues(t, source.Row.Extents, stored.Row.Extents)
+	assert.EqualExportedValues(t, stored.Row.Extents, receipt.Row.Extents)
+	assert.Equal(t, stored.Row.Version, receipt.Row.Version)
+	assert.Equal(t, stored.Row.Tier, receipt.Row.Tier)
+	require.Len(t, receipt.Volumes, 1)
+	assert.Equal(t, stored.Volumes[0].Id, receipt.Volumes[0].Id)
+	assert.Equal(t, content(150_000), n.read(t, "/b"))
+}

@@ -158,3 +158,12 @@ func TestExpire_KeepsADeleteMarkerWhileItHidesAVersion(t *testing.T) {
 func withSettings(s *messages.Settings) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_SetSettings{SetSettings: &messages.SetSettings{Settings: s}}}
 }
+
+func TestExpire_ACommandWithAnEarlierTimeDoesNotTurnTheClockBack(t *testing.T) {
+	r := newRig(t)
+	late := r.expire(time.Second)
+	r.pass(time.Minute)
+	before := r.c.Expiry().RunningMs
+	r.mustDo(late)
+	assert.Equal(t, before, r.c.Expiry().RunningMs)
+}

@@ -294,3 +294,13 @@ func TestUpgrade_KeepsTheLimitsOfVersionsAndTheAgeOfFiles(t *testing.T) {
 	r.pass(time.Hour)
 	assert.Equal(t, []string{"/v/a=1", "/v/always/a=1", "/v/always/a=1"}, r.versions())
 }
+
+func TestEvict_DoesNotOvertakeALink(t *testing.T) {
+	a, _ := linkedRigs(t, false)
+	cache := a.mustDo(createVolume(model.TierRebuildable, "n-1")).Id
+	a.mustDo(setRule(&messages.LifecycleRule{Prefix: "/", Evict: true}))
+	a.mustDo(a.putInto(cache, "/m/unsent", 10))
+	a.mustDo(a.putInto(cache, "/unlinked", 10))
+	a.mustDo(evict(1000))
+	assert.Equal(t, []string{"/m/unsent=10"}, a.versions(), "a file was evicted before its link had sent it")
+}

@@ -5,8 +5,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
 )
 
 func TestExpiry_LogsTimeOnceAndOnlyWhileTheCatalogWantsIt(t *testing.T) {
@@ -28,4 +31,23 @@ func TestExpiry_LogsTimeOnceAndOnlyWhileTheCatalogWantsIt(t *testing.T) {
 		r.World.Run(2 * r.cfg.ReconcileTick)
 		assert.Zero(t, loggedMs(5*time.Second))
 	}
+}
+
+func TestExpiry_ANewMasterContinuesTheClockAndDoesNotFloodASlowLog(t *testing.T) {
+	const loggedMs = 3_600_000
+	r := newRig(t, 1)
+	r.Status.Cluster.Term, r.Status.Cluster.ClusterVersion = r.cfg.Term, upgrade.Pins
+	r.Status.Expiry, r.Status.ExpireAfterMs = &messages.ExpiryRow{RunningMs: loggedMs}, 2000
+	r.cfg.ReconcileTick = expiryTimeout / 10
+	r.Start("m", "coordinator", func() runtime.Actor { return New(r.cfg) })
+	r.World.Run(5 * time.Second)
+	var times []uint64
+	for _, cmd := range r.Logged {
+		if cmd.GetExpire() != nil {
+			times = append(times, cmd.RunningMs)
+		}
+	}
+	require.NotEmpty(t, times, "the expiry clock has started again from 0")
+	assert.InDelta(t, loggedMs+2000, times[0], 200)
+	assert.LessOrEqual(t, len(times), 4, "one Expire a second while the log gives no outcome")
 }

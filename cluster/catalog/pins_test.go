@@ -1,0 +1,40 @@
+package catalog_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/model"
+	"tiercel/cluster/settings"
+	"tiercel/messages"
+)
+
+func backupRig(t *testing.T) *rig {
+	r := newRig(t)
+	r.mustDo(withSettings(settings.Defaults()))
+	return r
+}
+
+func TestBackupPin_OfAnAbandonedBackupEndsOnTimeInAnIdleCluster(t *testing.T) {
+	r := backupRig(t)
+	r.mustDo(setPin(&messages.SetPin{}))
+	assert.LessOrEqual(t, r.c.ExpireAfter(), 30*time.Second)
+}
+
+func TestBackupPin_KeepsItsNewestSnapshot(t *testing.T) {
+	r := backupRig(t)
+	id := r.mustDo(setPin(&messages.SetPin{})).Id
+	r.mustDo(setPin(&messages.SetPin{Id: id, Snapshot: id + 1}))
+	r.mustDo(setPin(&messages.SetPin{Id: id, Snapshot: id}))
+	assert.Equal(t, id+1, r.c.Cluster().Pins[0].Snapshot)
+}
+
+func TestBackupPin_IsRefusedIfThereAreTooMany(t *testing.T) {
+	r := backupRig(t)
+	r.load(catalog.MaxBackupPins, func(int) *messages.Command { return setPin(&messages.SetPin{}) })
+	r.refuses(model.CodeConflict, setPin(&messages.SetPin{}))
+	r.mustDo(setPin(&messages.SetPin{Id: r.c.Cluster().Pins[0].Id}))
+}
