@@ -57,6 +57,10 @@ func (a *Archive) setPin(
 	a.Propose(ctx, &messages.Command{Kind: &messages.Command_SetPin{SetPin: set}}, then)
 }
 
+func (a *Archive) releasePin(ctx *runtime.Context, id uint64) {
+	a.setPin(ctx, &messages.SetPin{Id: id, Release: true}, func(*runtime.Context, *messages.CommitOutcome) {})
+}
+
 // onPinned continues a backup whose pin was made, or that gets none: before cluster version 5, or by a setting.
 func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.CommitOutcome) {
 	switch {
@@ -64,7 +68,7 @@ func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.Comm
 		return // the sweep tries again
 	case b.index != 0 || !slices.Contains(a.backups, b): // a repeated command has made another pin
 		if id := o.Result.GetId(); id != 0 {
-			a.setPin(ctx, &messages.SetPin{Id: id, Release: true}, func(*runtime.Context, *messages.CommitOutcome) {})
+			a.releasePin(ctx, id)
 		}
 		return
 	case o.Index == 0: // refused before the log
@@ -171,6 +175,9 @@ func (a *Archive) sweepBackups(ctx *runtime.Context) {
 	now := ctx.Now()
 	for _, b := range slices.Clone(a.backups) {
 		if now.Sub(b.since) > backupTimeout {
+			if b.taken != nil { // the command that completes its pin may still be applied
+				a.releasePin(ctx, b.index)
+			}
 			a.answerBackup(ctx, b, nil,
 				model.Errorf(model.CodeUnavailable, "backup",
 					"the snapshot of the catalog has made no progress for %v; try again", backupTimeout))

@@ -132,3 +132,13 @@ func TestBackup_FailsIfTheCatalogRefusesItsPin(t *testing.T) {
 	require.Len(t, r.replies, 1)
 	assert.NotNil(t, r.replies[0].Error)
 }
+
+func TestBackup_ReleasesAPinThatIsCompletedAfterItsTimeout(t *testing.T) {
+	r := newBackupRig(t, &messages.PrepareBackup{})
+	r.commit(0, pinMade(10))
+	r.snapshot(12)
+	r.World.Run(backupTimeout + 2*time.Second)
+	require.NotNil(t, r.replies[0].Error)
+	r.commit(1, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Id: 10}})
+	require.True(t, r.commands[len(r.commands)-1].GetSetPin().GetRelease(), "a failed backup keeps its pin for a day")
+}

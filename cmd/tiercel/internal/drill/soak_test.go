@@ -31,7 +31,7 @@ const soakCapacity = 512 << 20
 type soak struct {
 	t       *testing.T
 	c       *procs.Cluster
-	written atomic.Int64
+	written atomic.Int64 // bytes, with their copies
 	goal    int64
 	// kills is odd from before a node is killed until the cluster has formed again.
 	kills     atomic.Int64
@@ -76,13 +76,13 @@ func (s *soak) run() {
 	var work sync.WaitGroup
 	files := make([]map[string]soakFile, 4)
 	for i, w := range []struct {
-		prefix      string
-		files, size int
+		prefix              string
+		files, size, copies int
 	}{
-		{"/models/big", 2, 24 << 20}, {"/models/", 30, 2 << 20}, {"/models/v/", 4, 256 << 10},
-		{"/vectors/", 50, 512 << 10},
+		{"/models/big", 2, 24 << 20, 3}, {"/models/", 30, 2 << 20, 3}, {"/models/v/", 4, 256 << 10, 3},
+		{"/vectors/", 50, 512 << 10, 2},
 	} {
-		work.Go(func() { files[i] = s.churn(w.prefix, w.files, w.size) })
+		work.Go(func() { files[i] = s.churn(w.prefix, w.files, w.size, min(w.copies, len(s.c.Nodes))) })
 	}
 	work.Go(s.fillCache)
 	work.Go(s.readSlowly)
@@ -161,7 +161,7 @@ func (s *soak) send(method, path string, body []byte) (status int, answer []byte
 }
 
 // churn overwrites and deletes files, and returns what each path must hold.
-func (s *soak) churn(prefix string, files, size int) map[string]soakFile {
+func (s *soak) churn(prefix string, files, size, copies int) map[string]soakFile {
 	last := map[string]soakFile{}
 	for s.running() {
 		path, f := fmt.Sprint(prefix, rand.IntN(files)), soakFile{rand.Uint64(), 16 * (size/32 + rand.IntN(size/32))}
@@ -173,7 +173,7 @@ func (s *soak) churn(prefix string, files, size int) map[string]soakFile {
 		switch {
 		case err == nil && (status/100 == 2 || status == http.StatusNotFound && f.size == 0):
 			last[path] = f
-			s.written.Add(int64(f.size))
+			s.written.Add(int64(f.size * copies))
 		case status != http.StatusInsufficientStorage || prefix != "/vectors/":
 			s.t.Errorf("%s %s: %d %s %v", method, path, status, answer, err)
 		}
