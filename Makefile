@@ -23,6 +23,8 @@ FRESH_SEEDS ?= 400
 CLUSTER_SEEDS ?= 80
 LINK_SEEDS ?= 100
 FRESH_LINK_SEEDS ?= 6
+SPACE_SEEDS ?= 1000
+FRESH_SPACE_SEEDS ?= 100
 FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 # Of the planted bugs make test tries one of sixty and make ci one of thirty, others for each commit.
 SOME_PLANTED := $(shell expr $(FRESH_SEED) % 60 + 1)/60
@@ -39,7 +41,7 @@ RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... 
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim \
-	sim-cluster sim-links sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance \
+	sim-cluster sim-links sim-space sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance \
 	bench proto lint fuzz clean
 
 run: build
@@ -124,12 +126,18 @@ sim-links:
 	TIERCEL_LINK_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'TestLinkSeeds' ./actors/simtest
 
+# Combinations of the features that hold or free space.
+sim-space:
+	TIERCEL_SPACE_SEEDS=$(SPACE_SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m -run 'TestSpaceSeeds' ./actors/simtest
+
 sim-fresh:
 	@echo "fresh seed $(FRESH_SEED); repeat with: make sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)"
 	@$(MAKE) --no-print-directory sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)
 	@echo "clusters: repeat with: make sim-cluster SEED=$(FRESH_SEED) CLUSTER_SEEDS=$(CLUSTER_SEEDS)"
 	@$(MAKE) --no-print-directory sim-cluster SEED=$(FRESH_SEED)
 	@$(MAKE) --no-print-directory sim-links SEED=$(FRESH_SEED) LINK_SEEDS=$(FRESH_LINK_SEEDS)
+	@$(MAKE) --no-print-directory sim-space SEED=$(FRESH_SEED) SPACE_SEEDS=$(FRESH_SPACE_SEEDS)
 
 # Partitions of real processes by a packet filter, in a network namespace of its own;
 # it needs root and iptables.

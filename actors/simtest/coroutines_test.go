@@ -106,6 +106,7 @@ func (c *coroutines) awaitFor(ctx context.Context, d time.Duration, until func()
 // release frees the coroutines of a process that will not run again.
 func (c *coroutines) release() {
 	for _, co := range c.all {
+		c.running = co // its deferred calls may try to wait
 		co.stop()
 	}
 }

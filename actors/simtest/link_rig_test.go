@@ -99,17 +99,18 @@ func newTwoSites(t *testing.T, p linkParams) *twoSites {
 
 func (w *twoSites) sites() [2]*site { return [2]*site{w.a, w.b} }
 
-func (s *site) boot(h *host, rt runtime.Runtime) error {
+// newNode starts the edge and the link service of a process.
+func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (*siteNode, error) {
 	c, err := newCoroutines(rt)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.both.t.Cleanup(c.release)
 	n := &siteNode{coroutines: c, site: s, ctx: timeless{context.Background()}}
 	// Without Node the edge reads local copies through the worker, too, and not on a goroutine with a real timer.
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
-		StepTimeout: 5 * time.Second, Now: c.Now,
+		StepTimeout: stepTimeout, Now: c.Now,
 		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, actors.WorkerPath) },
 	})
 	n.links = links.New(links.Config{
@@ -118,10 +119,18 @@ func (s *site) boot(h *host, rt runtime.Runtime) error {
 	})
 	s.nodes[h] = n
 	c.Go(func() { n.links.Run(n.ctx) })
-	c.Go(func() {
-		for c.Sleep(n.ctx, s.duration(0, time.Duration(len(s.hosts))*600*time.Millisecond)) {
+	return n, nil
+}
+
+func (s *site) boot(h *host, rt runtime.Runtime) error {
+	n, err := s.newNode(h, rt, 5*time.Second)
+	if err != nil {
+		return err
+	}
+	n.Go(func() {
+		for n.Sleep(n.ctx, s.duration(0, time.Duration(len(s.hosts))*600*time.Millisecond)) {
 			s.checkHost(h)
-			c.Go(func() { n.status(); n.checkDue() })
+			n.Go(func() { n.status(); n.checkDue() })
 		}
 	})
 	return nil

@@ -1,0 +1,227 @@
+package simtest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/recovery"
+	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/kv"
+	"tiercel/store/snapshot"
+	"tiercel/store/vfs"
+)
+
+// This file checks invariant 13: pinned content stays readable.
+
+// readRetries is how often in a row a reader may find that the copies of its content are out of reach.
+const readRetries = 30
+
+// readSlowly downloads a file in pieces, with a pause after each. Once it has the first piece it must get all others,
+// whatever happens to the file. Faults may delay it.
+func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time.Duration) error {
+	pinned := w.upgraded()
+	found, err := n.edge.Stat(n.ctx, clientTenant, path, true)
+	if err != nil {
+		return err
+	}
+	content, err := n.edge.Content(n.ctx, clientTenant, path, found.Row, 0, found.Row.SizeBytes)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	want := w.model.payloads[found.Row.Crc32C].body
+	piece := make([]byte, len(want)/pieces+1)
+	for at, failures := 0, 0; at < len(want); {
+		size, err := content.Read(piece)
+		switch code := model.CodeOf(err); {
+		case err == nil && bytes.Equal(piece[:size], want[at:at+size]):
+			at, failures = at+size, 0
+			n.Sleep(n.ctx, pause*time.Duration(size)/time.Duration(len(piece)))
+		case err == nil:
+			w.a.violate("a download of %s gets wrong bytes at %d", path, at)
+			return nil
+		case at == 0 || !pinned:
+			return err
+		case failures < readRetries && w.a.troubled &&
+			(code == model.CodeUnavailable || code == model.CodeNoMaster || code == model.CodeDeadlineExceeded):
+			failures++
+			n.Sleep(n.ctx, time.Second)
+		default:
+			w.a.violate("pinned content is unreadable: a download of %s breaks at byte %d: %v", path, at, err)
+			return err
+		}
+	}
+	if w.a.count("download"); slices.ContainsFunc(found.Row.Extents, w.emptied) {
+		w.a.count("download from an emptied volume")
+	}
+	return nil
+}
+
+// emptied reports whether only pins keep the volume of an extent.
+func (w *spaceWorld) emptied(e *messages.Extent) bool {
+	c := w.a.newestCatalog()
+	if c == nil {
+		return false
+	}
+	row, there := c.Volume(e.Volume)
+	return there && (compaction.Emptied(row) || row.State == messages.VolumeState_SEALED && row.LiveBytes == 0)
+}
+
+// takenBackup is a backup for which the cluster has promised to keep space.
+type takenBackup struct {
+	file    recovery.Dir
+	catalog *rules.Catalog
+	extents []*messages.NamedExtent
+	pin     uint64
+	until   time.Duration // it is restorable at least until then
+}
+
+// backUp takes a backup as `tiercel backup` does, and compares it with the reference model.
+func (w *spaceWorld) backUp(n *siteNode) error {
+	began, upgraded := w.now(), w.upgraded()
+	reply, err := n.edge.Ask(n.ctx, &messages.PrepareBackup{})
+	if err != nil {
+		return err
+	}
+	made := reply.(*messages.PrepareBackupReply)
+	b := &takenBackup{file: recovery.Dir{Name: "backup", FS: vfs.NewMemFS(1)}, pin: made.Pin.GetId()}
+	file, err := b.file.FS.Create(b.file.Name)
+	require.NoError(w.t, err)
+	for offset, last := uint64(0), false; !last; {
+		reply, err := n.edge.Ask(n.ctx, &messages.FetchSnapshot{Index: made.Index, Offset: offset})
+		if err != nil {
+			return err
+		}
+		piece := reply.(*messages.FetchSnapshotReply)
+		_, err = file.WriteAt(piece.Data, int64(offset))
+		require.NoError(w.t, err)
+		offset, last = offset+uint64(len(piece.Data)), piece.Last
+	}
+	index := kv.NewIndex()
+	_, err = snapshot.LoadFile(b.file.FS, b.file.Name, func(pairs []kv.Pair) error { kv.Load(index, pairs); return nil })
+	require.NoError(w.t, errors.Join(err, file.Close()))
+	b.catalog, b.until = rules.New(index), began+w.backupKeep
+	b.extents = allExtents(b.catalog)
+	w.compare("a backup", b.catalog.Page(allVersions()), began)
+	if w.a.count("backup"); made.Pin != nil {
+		w.backups = append(w.backups, b)
+	} else if upgraded {
+		w.a.violate("a backup has no pin")
+	}
+	return nil
+}
+
+// releaseAll releases all backups, including those whose reply was lost.
+func (w *spaceWorld) releaseAll(n *siteNode) error {
+	w.backups = nil
+	status, err := n.edge.Cluster(n.ctx)
+	if status.GetUnchecked() {
+		return errors.New("there is no master")
+	}
+	for _, pin := range status.GetCluster().GetPins() {
+		_, failure := n.edge.Ask(n.ctx, &messages.ReleaseBackup{Id: pin.Id})
+		err = errors.Join(err, failure)
+	}
+	return err
+}
+
+// checkBackups checks that each record of an unexpired backup is on some disk, at the address in the backup.
+func (w *spaceWorld) checkBackups() {
+	if slices.ContainsFunc(w.a.hosts, func(h *host) bool { return !h.node.Up() || h.data == nil }) {
+		return
+	}
+	for _, b := range w.backups {
+		if w.now() >= b.until {
+			continue
+		}
+		for _, named := range b.extents {
+			e := named.Extent
+			if !slices.ContainsFunc(w.a.hosts, func(h *host) bool {
+				_, err := h.data.Volumes.CheckRecord(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C)
+				return err == nil
+			}) {
+				w.a.violate("pinned content is unreadable: backup %d needs %v for %s", b.pin, e, named.Path)
+				return
+			}
+		}
+		if slices.ContainsFunc(b.extents, func(n *messages.NamedExtent) bool { return w.emptied(n.Extent) }) {
+			w.a.count("backup of an emptied volume")
+		}
+	}
+}
+
+// restore replaces the cluster by a new founder with a backup, which the old nodes join as workers. Every version in
+// the backup must then be readable, unless a rule may remove it. The reference model ends here.
+func (w *spaceWorld) restore(b *takenBackup) {
+	w.t.Helper()
+	w.checkBackups()
+	s, old := w.a, slices.Clone(w.a.hosts)
+	for _, h := range old {
+		h.turnOff(false)
+	}
+	s.watch, w.model.files, w.backups = newWatched(), nil, nil
+	w.wan.cuts++ // or the link brings newer files back
+	disk := vfs.NewMemFS(w.seed)
+	_, err := recovery.Restore(recovery.Options{
+		Dirs: []recovery.Dir{{Name: "founder", FS: disk}}, Backup: b.file, Random: randomReader{s.random},
+		Now: w.world.Now(),
+	})
+	require.NoError(w.t, err)
+	workers := s.recoverOptions(old[0], true)
+	workers.DiscardLog = true
+	_, err = recovery.AsWorker(workers)
+	require.NoError(w.t, err)
+	s.params.Nodes++
+	w.addHost(s, disk, largeDisk, false)
+	w.until("the founder serves", s.serving)
+	for _, h := range old {
+		h.turnOn()
+	}
+	files := slices.DeleteFunc(b.catalog.Page(allVersions()).Files, func(f *messages.ListedFile) bool {
+		if f.Row.DeleteMarker || model.InRecordsDir(f.Path) {
+			return true
+		}
+		d := w.model.dirOf(f.Path)
+		return d.evict || d.expire != 0 || f.Row.Old() && d.keep != 0
+	})
+	w.eventually(2*time.Minute, func() string {
+		if err := s.try(func(n *siteNode) error { return w.readAll(n, files) }); err != nil {
+			return fmt.Sprint("pinned content is unreadable after a restore: ", err)
+		}
+		return ""
+	})
+	s.count("restore")
+}
+
+// readAll returns an error unless the listed versions can be read and have the bytes that clients wrote.
+func (w *spaceWorld) readAll(n *siteNode, files []*messages.ListedFile) error {
+	for _, f := range files {
+		if f.Row.DeleteMarker {
+			continue
+		}
+		var id uint64
+		if f.Row.Old() {
+			id = f.Row.VersionID()
+		}
+		found, err := n.edge.StatVersion(n.ctx, clientTenant, f.Path, id, true)
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.Path, err)
+		}
+		body := make([]byte, found.Row.SizeBytes)
+		if err := n.edge.ReadAt(n.ctx, clientTenant, f.Path, found.Row, 0, body); err != nil {
+			return fmt.Errorf("%s: %w", f.Path, err)
+		}
+		if !bytes.Equal(body, w.model.payloads[f.Row.Crc32C].body) {
+			return fmt.Errorf("%s has wrong bytes", f.Path)
+		}
+	}
+	return nil
+}

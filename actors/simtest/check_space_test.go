@@ -1,0 +1,206 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// This file checks invariant 14: once faults stop and pins end, the bytes on disk converge to distinct live bytes ×
+// copies, within the compaction threshold. It also checks that tier 1 is not rejected while live data fits.
+
+const (
+	// convergeWithin is longer than the lease of a reader's pin whose release was lost.
+	convergeWithin = 12 * time.Minute
+	// copyOverhead bounds what a copy of a volume takes beside its records.
+	copyOverhead = 512
+)
+
+// recordAddress identifies a record.
+type recordAddress struct{ volume, offset uint64 }
+
+// liveBytes returns the bytes of the distinct records that rows refer to, by volume.
+func liveBytes(c *rules.Catalog) map[uint64]uint64 {
+	live, seen := map[uint64]uint64{}, map[recordAddress]bool{}
+	for _, named := range allExtents(c) {
+		if e := named.Extent; !seen[recordAddress{e.Volume, e.Offset}] {
+			seen[recordAddress{e.Volume, e.Offset}] = true
+			live[e.Volume] += e.RecordBytes
+		}
+	}
+	return live
+}
+
+// volumeBytes returns the size of the volume files on a host's disk.
+func (h *host) volumeBytes() (sum uint64) {
+	for _, name := range h.node.FS().Names() {
+		if strings.HasPrefix(name, "volumes/") {
+			if info, err := h.node.FS().Stat(name); err == nil {
+				sum += uint64(info.Size)
+			}
+		}
+	}
+	return sum
+}
+
+// unsealedDead returns the dead bytes for which an open volume is not sealed.
+func (d diskSize) unsealedDead() uint64 { return max(4<<10, d.capacity/1000) }
+
+// excess says by how much the disks of a site exceed the bound of invariant 14, or returns "".
+func (s *site) excess(disk diskSize) string {
+	c := s.newestCatalog()
+	if c == nil {
+		return "no node has a catalog"
+	}
+	var wanted, slack, used uint64
+	var volumes []string
+	live := liveBytes(c)
+	for _, row := range c.Volumes() {
+		copies := uint64(min(len(s.hosts), [...]int{1: 3, 2: 2, 3: 1}[row.Tier]))
+		wanted += copies * live[row.Id]
+		if row.State == messages.VolumeState_OPEN {
+			slack += copies * disk.unsealedDead()
+		}
+		if row.State == messages.VolumeState_OPEN || live[row.Id] > 0 {
+			slack += copies * copyOverhead
+		}
+		volumes = append(volumes, fmt.Sprintf("%d (tier %d, %v, %d copies, %d of %d live)",
+			row.Id, row.Tier, row.State, len(row.Members), live[row.Id], max(row.SealedEnd, row.CommittedEnd)))
+	}
+	for _, h := range s.hosts {
+		used += h.volumeBytes()
+	}
+	if float64(used) <= float64(wanted)/(1-c.Cluster().Settings.CompactDeadShare)+float64(slack) {
+		return ""
+	}
+	return fmt.Sprintf("space does not converge: the disks of %s hold %d bytes for %d of live copies; pins %v; volumes %s",
+		s.name, used, wanted, c.Cluster().Pins, strings.Join(volumes, ", "))
+}
+
+// checkConvergence waits until invariant 14 holds in both sites.
+func (w *spaceWorld) checkConvergence() {
+	w.t.Helper()
+	w.eventually(convergeWithin, func() string { return w.a.excess(w.disk) })
+	if w.link {
+		w.eventually(convergeWithin, func() string { return w.b.excess(largeDisk) })
+	}
+	w.checkStoredOnce()
+}
+
+// checkStoredOnce checks that live records are distinct: no content is stored more often than it was written.
+func (w *spaceWorld) checkStoredOnce() {
+	w.t.Helper()
+	c, stored, seen := w.a.newestCatalog(), map[*payload]int{}, map[recordAddress]bool{}
+	for _, named := range allExtents(c) {
+		e := named.Extent
+		if named.Tenant != clientTenant || model.InRecordsDir(named.Path) || seen[recordAddress{e.Volume, e.Offset}] {
+			continue
+		}
+		seen[recordAddress{e.Volume, e.Offset}] = true
+		p := w.model.payloads[c.Version(clientTenant, named.Path, named.Version).Crc32C]
+		stored[p] += int(e.BodyBytes)
+		require.LessOrEqual(w.t, stored[p], p.writes*len(p.body),
+			"space does not converge: the content of %s is stored more often than it was written", named.Path)
+	}
+}
+
+const (
+	// writingRoom is what the clients of a seed and the archive may be writing at one time.
+	writingRoom = 2 * fillerBytes
+	// noticeWithin is how long the master may take to learn that a pin has ended or that files were deleted.
+	noticeWithin = 3 * time.Second
+)
+
+// roomWatch is the state of the checker of rejections.
+type roomWatch struct {
+	tightAt    time.Duration // when live and pinned data last left no room on some disk, or that was not known
+	rejections []rejection   // of tier 1, not yet judged
+}
+
+type rejection struct {
+	began, ended time.Duration
+	err          error
+}
+
+// rejected records that a write was rejected for lack of space.
+func (w *spaceWorld) rejected(tier model.Tier, began time.Duration, err error) {
+	if tier.Valid() {
+		w.a.count(fmt.Sprintf("tier %d rejected", tier))
+	}
+	if tier == model.TierCritical {
+		w.room.rejections = append(w.room.rejections, rejection{began, w.now(), err})
+	}
+}
+
+// checkRoom checks that no disk overflows, and that tier 1 was rejected only when live and pinned data left no room.
+func (w *spaceWorld) checkRoom(n *siteNode) {
+	began := w.now()
+	for _, h := range w.a.hosts {
+		if h.node.Up() && h.data != nil && uint64(h.data.Volumes.Bytes()) > w.disk.capacity {
+			w.a.violate("%s has %d bytes on a disk of %d", h.name, h.data.Volumes.Bytes(), w.disk.capacity)
+		}
+	}
+	if w.disk != largeDisk && !w.fits(n) {
+		w.room.tightAt = w.now()
+	}
+	w.room.rejections = slices.DeleteFunc(w.room.rejections, func(r rejection) bool {
+		if r.ended < began && w.room.tightAt < r.began-noticeWithin {
+			w.a.violate("tier 1 was rejected while live data fits, from %v to %v: %v", r.began, r.ended, r.err)
+		}
+		return r.ended < began
+	})
+}
+
+// fits reports whether every disk has room for more writes once compaction has freed what it should.
+func (w *spaceWorld) fits(n *siteNode) bool {
+	c := w.a.newestCatalog()
+	if c == nil || !w.upgraded() {
+		return false
+	}
+	rows, live, backups, read := c.Volumes(), liveBytes(c), c.Cluster().GetPins(), map[uint64]bool{}
+	var ids []uint64
+	for _, row := range rows {
+		ids = append(ids, row.Id)
+	}
+	for _, h := range w.a.hosts {
+		reply, err := n.Ask(n.ctx, n.Peer(h.name, gatewayPath), &messages.ListPins{Header: &messages.Header{}, Volumes: ids})
+		if err != nil {
+			return false
+		}
+		for _, pin := range reply.(*messages.ListPinsReply).Pins {
+			for _, id := range pin.Volumes {
+				read[id] = true
+			}
+		}
+	}
+	needed := map[string]uint64{}
+	for _, row := range rows {
+		bytes := uint64(float64(live[row.Id]) / (1 - compaction.ShortDeadShare))
+		if read[row.Id] || compaction.Pinned(backups, row) {
+			bytes = max(bytes, row.SealedEnd, row.CommittedEnd)
+		}
+		if row.State == messages.VolumeState_OPEN {
+			bytes += w.disk.unsealedDead()
+		}
+		for _, m := range row.Members {
+			if needed[m.Node] += bytes + copyOverhead; needed[m.Node]+writingRoom > w.disk.usable() {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// checkMargin checks that tier 1 has room after less valuable files have filled the disks.
+func (w *spaceWorld) checkMargin(path string) {
+	w.t.Helper()
+	require.NoError(w.t, w.do(w.put(path, fillerBytes)), "tier 3 has taken the room of tier 1")
+}
