@@ -1,0 +1,142 @@
+package simtest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+func plainDirs() []*directory {
+	return []*directory{{prefix: "/models/", tier: 1}, {prefix: linkedDir, tier: 1}, {prefix: "/cache/", tier: 3}}
+}
+
+func (w *spaceWorld) must(r *fileRequest) {
+	w.t.Helper()
+	require.NoError(w.t, w.do(r))
+}
+
+// sealAndCompact restarts the master, which seals the open volumes, and gives compaction time.
+func (w *spaceWorld) sealAndCompact() {
+	w.t.Helper()
+	w.a.troubled = true
+	w.a.crash(w.a.master(), false)
+	w.run(30 * time.Second)
+}
+
+func TestSpace_ABackupIsRestoredAfterCompactionHasMovedItsFiles(t *testing.T) {
+	w := newSpaceWorld(t, spaceParams{seed: 1, disk: largeDisk, dirs: plainDirs(), backupKeep: time.Hour})
+	for i := range 14 {
+		w.must(w.put(fmt.Sprint("/models/", i), 20<<10))
+	}
+	w.a.must(w.backUp)
+	for i := range 7 {
+		w.must(w.remove(fmt.Sprint("/models/", 2*i)))
+	}
+	w.run(time.Minute)
+	require.NotZero(t, w.a.fired["backup of an emptied volume"])
+	w.restore(w.backups[0])
+}
+
+func TestSpace_AFullNodeTakesWritesAgainAfterDeletes(t *testing.T) {
+	for name, disk := range map[string]diskSize{"at the watermark": fullAtWatermark, "at the reserve": fullAtReserve} {
+		t.Run(name, func(t *testing.T) {
+			w := newSpaceWorld(t, spaceParams{seed: 2, disk: disk, dirs: plainDirs()})
+			paths := w.fill("/models/")
+			require.Greater(t, uint64(len(paths))*fillerBytes, disk.usable()*9/10)
+			w.a.crash(w.a.master(), false) // so that no volume is open
+			w.run(10 * time.Second)
+			for i, path := range paths {
+				if i%3 != 0 {
+					w.must(w.remove(path))
+				}
+			}
+			w.checkConvergence()
+			require.Greater(t, len(w.fill("/models/")), len(paths)/3)
+			w.settle()
+		})
+	}
+}
+
+func TestSpace_ADownloadOutlastsAnOverwriteAndAFailover(t *testing.T) {
+	w := newSpaceWorld(t, spaceParams{seed: 3, nodes: 3, disk: largeDisk, dirs: plainDirs()})
+	w.run(15 * time.Second) // the lead has gone to the best candidate
+	w.must(w.put("/models/weights", 60<<10))
+	var result error
+	n, done := w.a.nodes[w.a.story.other(w.a.master())], false
+	n.Go(func() { result, done = w.readSlowly(n, "/models/weights", 8, 10*time.Second), true })
+	w.run(time.Second)
+	w.must(w.put("/models/weights", 100))
+	w.run(30 * time.Second)
+	w.sealAndCompact()
+	w.until("the download ends", func() bool { return done })
+	require.NoError(t, result)
+	require.NotZero(t, w.a.fired["download from an emptied volume"])
+	w.settle()
+}
+
+func TestSpace_ALinkedFileArrivesThoughItIsReplacedFasterThanItIsSent(t *testing.T) {
+	const busy, erased = linkedDir + "latest", linkedDir + "erased"
+	w := newSpaceWorld(t, spaceParams{seed: 4, disk: largeDisk, dirs: plainDirs(), link: true})
+	there := func(path string) bool { _, ok := w.b.newestCatalog().Stat(clientTenant, path); return ok }
+	w.must(w.put(erased, 100))
+	w.until("the small file arrives", func() bool { return there(erased) })
+	w.wan.delay = 500 * time.Millisecond
+	w.must(w.put(busy, 140<<10))
+	w.must(w.remove(erased))
+	began := w.now()
+	for !there(busy) || there(erased) {
+		require.Less(t, w.now()-began, 5*time.Minute, "the file or the deletion never arrives")
+		w.run(8 * time.Second)
+		w.must(w.put(busy, 140<<10))
+	}
+	require.Greater(t, w.now()-began, 10*time.Second, "compaction had time to drop what was being sent")
+	w.wan.delay = time.Millisecond
+	w.settle()
+}
+
+func TestSpace_RollbacksAndCopiesAreStoredOnceAlsoAfterCompaction(t *testing.T) {
+	dirs := []*directory{{prefix: "/models/", tier: 1, versioned: true}, {prefix: "/datasets/", tier: 1}}
+	w := newSpaceWorld(t, spaceParams{seed: 5, nodes: 3, disk: largeDisk, dirs: dirs})
+	w.must(w.put("/models/weights", 2<<10))
+	w.must(w.put("/models/weights", 2<<10))
+	for i := range 20 {
+		w.must(w.rollBack("/models/weights", i%2))
+	}
+	w.must(w.copy("/models/weights", "/datasets/copy"))
+	for range 12 { // so that the volumes are worth compacting
+		w.must(w.put("/datasets/scratch", 8<<10))
+	}
+	extent := func() *messages.Extent {
+		return w.a.newestCatalog().Version(clientTenant, "/models/weights", 0).Extents[0]
+	}
+	before := extent()
+	w.sealAndCompact()
+	require.NotEqual(t, before.Volume, extent().Volume)
+	w.settle()
+}
+
+func TestSpace_ACacheLeavesRoomForCriticalFiles(t *testing.T) {
+	w := newSpaceWorld(t, spaceParams{seed: 6, disk: fullAtWatermark, dirs: plainDirs()})
+	w.fill("/cache/")
+	require.Equal(t, model.CodeClusterFull, model.CodeOf(w.do(w.put("/cache/more", fillerBytes))))
+	w.checkMargin("/models/weights")
+	w.settle()
+}
+
+func TestSpace_ACacheUnderAnEvictRuleNeverFillsTheDisk(t *testing.T) {
+	dirs := []*directory{{prefix: "/cache/", tier: 3, evict: true}, {prefix: "/tmp/", tier: 3}}
+	w := newSpaceWorld(t, spaceParams{seed: 7, disk: fullAtReserve, dirs: dirs})
+	w.setRules()
+	w.must(w.put("/tmp/without-a-rule", fillerBytes))
+	for i := range 3 * fullAtReserve.capacity / fillerBytes {
+		w.must(w.put(fmt.Sprint("/cache/", i), fillerBytes))
+		w.run(200 * time.Millisecond)
+	}
+	w.settle()
+	require.NotZero(t, w.a.fired["file evicted"])
+}
