@@ -188,7 +188,9 @@ func (c *Compactor) planVolumes(ctx *runtime.Context) {
 	if !c.cluster.GetBrake().GetEngaged() {
 		choices, _ := rules.Plan(rows, c.cluster.GetSettings(), c.space.IsSqueezed)
 		for _, choice := range choices {
-			c.retire(ctx, choice)
+			if !c.pass.writesTo(choice.Volume) {
+				c.retire(ctx, choice)
+			}
 		}
 	}
 	// actors/master/repair creates a job for the retiring volumes. Moves count against its bandwidth.

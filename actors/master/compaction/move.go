@@ -38,6 +38,7 @@ type move struct {
 	sources  []string // copies that have not been tried
 	body     []byte
 	part     uint32   // from the header of the record
+	target   uint64   // volume that was granted for it
 	replicas []string // that must hold it
 	proven   []string // members that have fsynced it
 	extent   *messages.Extent
@@ -175,7 +176,7 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			c.end(ctx, m) // there is no room now; the next pass tries again
 			continue
 		}
-		m.replicas = g.Members
+		m.target, m.replicas = g.Volume, g.Members
 		c.to(ctx, m, moveAppending)
 		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), c.cfg.VolumePath(g.Volume, g.Generation)),
 			&messages.AppendRecords{

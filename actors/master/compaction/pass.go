@@ -100,6 +100,12 @@ func (p *pass) room() bool {
 	return waiting < passWaiting
 }
 
+// writesTo reports whether a move is under way to a volume. Its record looks dead until the move is committed, and
+// could not be committed once the volume retires. It is false for a nil pass.
+func (p *pass) writesTo(volume uint64) bool {
+	return p != nil && slices.ContainsFunc(p.moves, func(m *move) bool { return m.target == volume })
+}
+
 func (c *Compactor) onPage(ctx *runtime.Context, request uint64, m *messages.FindExtentsReply) {
 	p := c.pass
 	if p == nil || p.page != request {
