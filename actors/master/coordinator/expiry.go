@@ -41,7 +41,8 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 	x, now, logged := &c.expiry, ctx.Now(), status.Expiry.GetRunningMs()
 	// Before version 5, only Expire advances the clock, and it stands still while nothing can expire.
 	steps := status.Cluster.GetClusterVersion() < upgrade.Pins
-	if x.zero.IsZero() || logged > x.runningMs(now) {
+	// The time that no Expire has logged at the upgrade is dropped: the age of a file from before includes it already.
+	if x.zero.IsZero() || logged > x.runningMs(now) || !x.counted.IsZero() && !steps {
 		x.zero = now.Add(-time.Duration(logged) * time.Millisecond)
 	}
 	if steps {
@@ -49,6 +50,8 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 			x.counted = now
 		}
 		x.zero = x.counted.Add(-time.Duration(logged) * time.Millisecond)
+	} else {
+		x.counted = time.Time{}
 	}
 	if status.Applied < x.applied {
 		return
