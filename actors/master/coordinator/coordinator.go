@@ -72,6 +72,7 @@ type Coordinator struct {
 	expiry    expiry
 	space     *messages.SpaceReport    // the compactor's newest
 	fullSince map[model.Tier]time.Time // of the first refusal for lack of room since the last grant
+	raised    uint32                   // cluster version that this master has logged; Cluster shows it a round later
 	freedAt   uint64                   // log index of the newest command of a client that may have left dead space
 
 	slowNodes []string // nodes with a slow disk, by the newest comparison

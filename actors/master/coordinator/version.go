@@ -9,7 +9,7 @@ import (
 // fit adapts a command to the cluster version (upgrade.Fit), or returns why it is refused. While the log is empty, it
 // uses the version in Bootstrap.
 func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.CommandResult) {
-	version := c.Cluster.GetClusterVersion()
+	version := max(c.Cluster.GetClusterVersion(), c.raised)
 	if c.Cluster == nil {
 		version = c.cfg.Bootstrap.GetClusterVersion()
 	}
@@ -32,6 +32,7 @@ func (c *Coordinator) raiseVersion(ctx *runtime.Context) {
 	}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			if o.Result.GetCreated() {
+				c.raised = max(c.raised, progress.Known)
 				ctx.Log().Info("all nodes are upgraded; the cluster works as a newer version, "+
 					"and no node can go back to an older program", "version", progress.Known)
 			}
