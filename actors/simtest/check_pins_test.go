@@ -106,7 +106,10 @@ func (w *spaceWorld) backUp(n *siteNode) error {
 		offset, last = offset+uint64(len(piece.Data)), piece.Last
 	}
 	index := kv.NewIndex()
-	_, err = snapshot.LoadFile(b.file.FS, b.file.Name, func(pairs []kv.Pair) error { kv.Load(index, pairs); return nil })
+	_, err = snapshot.LoadFile(b.file.FS, b.file.Name, func(pairs []kv.Pair) error {
+		kv.Load(index, pairs)
+		return nil
+	})
 	require.NoError(w.t, errors.Join(err, file.Close()))
 	b.catalog, b.until = rules.New(index), began+w.backupKeep
 	b.extents = allExtents(b.catalog)

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -39,16 +40,27 @@ func liveBytes(c *rules.Catalog) map[uint64]uint64 {
 	return live
 }
 
-// volumeBytes returns the size of the volume files on a host's disk.
-func (h *host) volumeBytes() (sum uint64) {
+// volumeBytes returns the size of the volume files on a host's disk, and describes those that the catalog lacks.
+// It leaves out the .meta file of a replica, whose size is fixed.
+func (h *host) volumeBytes(c *rules.Catalog) (sum uint64, stray []string) {
+	rows := c.Volumes()
 	for _, name := range h.node.FS().Names() {
-		if strings.HasPrefix(name, "volumes/") {
-			if info, err := h.node.FS().Stat(name); err == nil {
-				sum += uint64(info.Size)
-			}
+		info, err := h.node.FS().Stat(name)
+		if err != nil || !strings.HasPrefix(name, "volumes/") {
+			continue
+		}
+		listed := slices.ContainsFunc(rows, func(row *messages.VolumeRow) bool {
+			return row.MemberOn(string(h.name)) != nil &&
+				strings.HasPrefix(path.Base(name), model.VolumeID(row.Id).String()+".")
+		})
+		if !listed || path.Ext(name) != ".meta" {
+			sum += uint64(info.Size)
+		}
+		if !listed {
+			stray = append(stray, fmt.Sprintf("%s (%d bytes on %s, not in the catalog)", name, info.Size, h.name))
 		}
 	}
-	return sum
+	return sum, stray
 }
 
 // unsealedDead returns the dead bytes for which an open volume is not sealed.
@@ -72,17 +84,27 @@ func (s *site) excess(disk diskSize) string {
 		if row.State == messages.VolumeState_OPEN || live[row.Id] > 0 {
 			slack += copies * copyOverhead
 		}
-		volumes = append(volumes, fmt.Sprintf("%d (tier %d, %v, %d copies, %d of %d live)",
-			row.Id, row.Tier, row.State, len(row.Members), live[row.Id], max(row.SealedEnd, row.CommittedEnd)))
 	}
 	for _, h := range s.hosts {
-		used += h.volumeBytes()
+		bytes, stray := h.volumeBytes(c)
+		used, volumes = used+bytes, append(volumes, stray...)
 	}
 	if float64(used) <= float64(wanted)/(1-c.Cluster().Settings.CompactDeadShare)+float64(slack) {
 		return ""
 	}
-	return fmt.Sprintf("space does not converge: the disks of %s hold %d bytes for %d of live copies; pins %v; volumes %s",
-		s.name, used, wanted, c.Cluster().Pins, strings.Join(volumes, ", "))
+	return fmt.Sprintf(
+		"space does not converge: the disks of %s hold %d bytes for %d of live copies; pins %v; volumes %s",
+		s.name, used, wanted, c.Cluster().Pins, strings.Join(append(volumes, describeVolumes(c)), ", "))
+}
+
+func describeVolumes(c *rules.Catalog) string {
+	var volumes []string
+	live := liveBytes(c)
+	for _, row := range c.Volumes() {
+		volumes = append(volumes, fmt.Sprintf("%d (tier %d, %v, %d copies, %d of %d live)",
+			row.Id, row.Tier, row.State, len(row.Members), live[row.Id], max(row.SealedEnd, row.CommittedEnd)))
+	}
+	return strings.Join(volumes, ", ")
 }
 
 // checkConvergence waits until invariant 14 holds in both sites.
@@ -171,7 +193,8 @@ func (w *spaceWorld) fits(n *siteNode) bool {
 		ids = append(ids, row.Id)
 	}
 	for _, h := range w.a.hosts {
-		reply, err := n.Ask(n.ctx, n.Peer(h.name, gatewayPath), &messages.ListPins{Header: &messages.Header{}, Volumes: ids})
+		reply, err := n.Ask(n.ctx, n.Peer(h.name, gatewayPath),
+			&messages.ListPins{Header: &messages.Header{}, Volumes: ids})
 		if err != nil {
 			return false
 		}
@@ -200,7 +223,9 @@ func (w *spaceWorld) fits(n *siteNode) bool {
 }
 
 // checkMargin checks that tier 1 has room after less valuable files have filled the disks.
-func (w *spaceWorld) checkMargin(path string) {
+func (w *spaceWorld) checkMargin(file string) {
 	w.t.Helper()
-	require.NoError(w.t, w.do(w.put(path, fillerBytes)), "tier 3 has taken the room of tier 1")
+	if err := w.do(w.put(file, fillerBytes)); err != nil {
+		w.t.Fatalf("tier 3 has taken the room of tier 1: %v; volumes %s", err, describeVolumes(w.a.newestCatalog()))
+	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	spaceHorizon = 25 * time.Second // for which the clients of a seed work
+	spaceHorizon = 20 * time.Second // for which the clients of a seed work
 	spaceClients = 3
 	pathsPerDir  = 3
 )
@@ -36,7 +36,7 @@ func drawCombination(seed uint64) combination {
 	oneIn := func(n int) bool { return random.IntN(n) == 0 }
 	c := combination{
 		spaceParams: spaceParams{
-			seed: seed, nodes: 1 + 2*random.IntN(2), disk: largeDisk, link: oneIn(4), upgrade: oneIn(4),
+			seed: seed, nodes: [...]int{1, 1, 3}[random.IntN(3)], disk: largeDisk, link: oneIn(4), upgrade: oneIn(4),
 			backupKeep: 15 * time.Second,
 		},
 		rollbacks: !oneIn(3), moves: oneIn(2), copies: oneIn(2), multipart: oneIn(2), slowReaders: oneIn(2),

@@ -55,11 +55,21 @@ func TestSpace_AFullNodeTakesWritesAgainAfterDeletes(t *testing.T) {
 					w.must(w.remove(path))
 				}
 			}
-			w.checkConvergence()
+			w.eventually(time.Minute, func() string { return w.a.excess(w.disk) })
 			require.Greater(t, len(w.fill("/models/")), len(paths)/3)
 			w.settle()
 		})
 	}
+}
+
+func TestSpace_CompactionEndsThoughItsMovesFillWholeVolumes(t *testing.T) {
+	w := newSpaceWorld(t, spaceParams{seed: 8, nodes: 3, disk: fullAtReserve, dirs: plainDirs()})
+	for i, path := range w.fill("/cache/") {
+		if i%3 != 0 {
+			w.must(w.remove(path))
+		}
+	}
+	w.eventually(time.Minute, func() string { return w.a.excess(w.disk) })
 }
 
 func TestSpace_ADownloadOutlastsAnOverwriteAndAFailover(t *testing.T) {
@@ -125,6 +135,15 @@ func TestSpace_ACacheLeavesRoomForCriticalFiles(t *testing.T) {
 	w.fill("/cache/")
 	require.Equal(t, model.CodeClusterFull, model.CodeOf(w.do(w.put("/cache/more", fillerBytes))))
 	w.checkMargin("/models/weights")
+	w.settle()
+}
+
+func TestSpace_CriticalWritesWaitForCompactionWhileLiveDataFits(t *testing.T) {
+	w := newSpaceWorld(t, spaceParams{seed: 9, disk: fullAtWatermark, dirs: plainDirs()})
+	w.run(2 * noticeWithin)
+	for i := range 3 * fullAtWatermark.capacity / fillerBytes {
+		_ = w.do(w.put(fmt.Sprint("/models/", i%30), fillerBytes)) // checkRoom judges a rejection
+	}
 	w.settle()
 }
 
