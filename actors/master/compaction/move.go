@@ -263,7 +263,7 @@ func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply)
 		if m.proven = append(slices.Clone(m.proven), r.Node); len(m.proven) >= len(m.replicas) {
 			c.proceed(ctx, m)
 		}
-	case v == nil || v.Fenced || v.Stopped:
+	case v == nil || v.Fenced || v.Stopped && v.End < m.extent.Offset+m.extent.RecordBytes: // else it is being synced
 		c.end(ctx, m)
 	}
 }
