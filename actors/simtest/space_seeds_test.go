@@ -285,7 +285,10 @@ func (w *spaceWorld) settle() {
 		if err := w.a.try(func(n *siteNode) (err error) { files, err = w.audit(n); return err }); err != nil {
 			return err.Error()
 		}
-		return w.model.overdue(files)
+		if what := w.model.overdue(files); what != "" {
+			return what + "; volumes " + describeVolumes(w.a.newestCatalog())
+		}
+		return ""
 	})
 	if w.link {
 		w.checkLinked()
