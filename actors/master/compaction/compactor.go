@@ -43,6 +43,7 @@ type Compactor struct {
 	proposedAt map[uint64]time.Time // RetireVolume and DropVolume under way, by volume
 
 	pass             *pass
+	window           uint64          // windowBytes, as of the newest rows
 	rest             time.Time       // earliest start of the next pass
 	idlePasses       int             // consecutive passes that moved nothing
 	loggedUnreadable map[uint64]bool // versions of the unreadable files already logged
@@ -157,6 +158,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 			c.space.Squeezed[need.Node] = true
 		}
 	}
+	c.window = c.windowBytes()
 	c.planVolumes(ctx)
 	c.dropUnpinned(ctx)
 	report := c.space.Report()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/placement"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
@@ -63,7 +64,7 @@ func (c *Compactor) advance(ctx *runtime.Context) {
 		return
 	}
 	p.advancing = true // a move may end while it is being started
-	for p.room() {
+	for p.room(c.window) {
 		n := p.found[0]
 		p.found = p.found[1:]
 		c.start(ctx, n)
@@ -85,10 +86,22 @@ func (c *Compactor) advance(ctx *runtime.Context) {
 	}
 }
 
+// windowBytes returns how much content may be on its way at once. A fault turns it all into dead copies, so it is only
+// a part of the room on any disk that is short of space: the rest is needed to free them.
+func (c *Compactor) windowBytes() uint64 {
+	window := uint64(passBytes)
+	for _, node := range c.nodes {
+		if c.isShort(node) {
+			window = min(window, placement.CompactionRoom(c.space.Disks[node])/4)
+		}
+	}
+	return window
+}
+
 // room reports whether the next move may start.
-func (p *pass) room() bool {
+func (p *pass) room(window uint64) bool {
 	if len(p.found) == 0 || len(p.moves) >= passMoves ||
-		p.bytes > 0 && p.bytes+p.found[0].Extent.GetBodyBytes() > passBytes {
+		p.bytes > 0 && p.bytes+p.found[0].Extent.GetBodyBytes() > window {
 		return false
 	}
 	waiting := 0
