@@ -30,10 +30,10 @@ func (c *Catalog) Verify() []string {
 	if c.halted != nil {
 		a.problem("the catalog has stopped: %v", c.halted)
 	}
-	c.ix.Ascend("", func(key, value string) bool {
+	// The check of a row reads others. Inside Ascend that would lock the index twice.
+	for key, value := c.seek(""); key != ""; key, value = c.seek(key + "\x00") {
 		a.row(key, value)
-		return true
-	})
+	}
 	if a.references != 0 || a.deadlines != 0 {
 		a.problem("there are %d reference rows and %d deadline rows too many", -a.references, -a.deadlines)
 	}
