@@ -68,10 +68,11 @@ func (c *Coordinator) noRoom(text string, freeing bool) error {
 
 // freeing reports whether space may be about to be freed for a tier that has no room now.
 func (c *Coordinator) freeing(tier model.Tier, now time.Time) bool {
-	if c.fullSince[tier].IsZero() {
+	// A disk reports a dropped volume later than the catalog does, so the lag also follows the end of reclaiming.
+	if c.fullSince[tier].IsZero() || c.space.GetReclaiming() || c.space.GetUnpinning() {
 		c.fullSince[tier] = now
 	}
-	return c.space.GetReclaiming() || c.space.GetUnpinning() || now.Sub(c.fullSince[tier]) < reportLag
+	return now.Sub(c.fullSince[tier]) < reportLag
 }
 
 // withPins adds to a text about full disks which pins hold space.
