@@ -81,12 +81,14 @@ type takenBackup struct {
 	catalog *rules.Catalog
 	extents []*messages.NamedExtent
 	pin     uint64
-	until   time.Duration // it is restorable at least until then
+	// evictedBefore counts files that were evicted before it was requested.
+	evictedBefore uint64
+	until         time.Duration // it is restorable at least until then
 }
 
 // backUp takes a backup as `tiercel backup` does, and compares it with the reference model.
 func (w *spaceWorld) backUp(n *siteNode) error {
-	began, upgraded := w.now(), w.upgraded()
+	began, upgraded, evicted := w.now(), w.upgraded(), w.evicted
 	reply, err := n.edge.Ask(n.ctx, &messages.PrepareBackup{})
 	if err != nil {
 		return err
@@ -111,7 +113,7 @@ func (w *spaceWorld) backUp(n *siteNode) error {
 		return nil
 	})
 	require.NoError(w.t, errors.Join(err, file.Close()))
-	b.catalog, b.until = rules.New(index), began+w.backupKeep
+	b.catalog, b.until, b.evictedBefore = rules.New(index), began+w.backupKeep, evicted
 	b.extents = allExtents(b.catalog)
 	w.compare("a backup", b.catalog.Page(allVersions()), began)
 	if w.a.count("backup"); made.Pin != nil {
@@ -136,6 +138,17 @@ func (w *spaceWorld) releaseAll(n *siteNode) error {
 	return err
 }
 
+// mayBeEvicted reports whether eviction, which does not wait for backups, may have freed a backup's volumes of a tier.
+func (w *spaceWorld) mayBeEvicted(b *takenBackup, tier uint32) bool {
+	if model.Tier(tier) != model.TierRebuildable {
+		return false
+	}
+	if c := w.a.newestCatalog(); c != nil {
+		w.evicted = max(w.evicted, c.Expiry().GetTotals().GetEvicted().GetFiles())
+	}
+	return w.evicted > b.evictedBefore
+}
+
 // checkBackups checks that each record of an unexpired backup is on some disk, at the address in the backup.
 func (w *spaceWorld) checkBackups() {
 	if slices.ContainsFunc(w.a.hosts, func(h *host) bool { return !h.node.Up() || h.data == nil }) {
@@ -147,6 +160,9 @@ func (w *spaceWorld) checkBackups() {
 		}
 		for _, named := range b.extents {
 			e := named.Extent
+			if row, _ := b.catalog.Volume(e.Volume); w.mayBeEvicted(b, row.Tier) {
+				continue
+			}
 			if !slices.ContainsFunc(w.a.hosts, func(h *host) bool {
 				_, err := h.data.Volumes.CheckRecord(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C)
 				return err == nil
@@ -193,7 +209,7 @@ func (w *spaceWorld) restore(b *takenBackup) {
 			return true
 		}
 		d := w.model.dirOf(f.Path)
-		return d.evict || d.expire != 0 || f.Row.Old() && d.keep != 0
+		return w.mayBeEvicted(b, f.Row.Tier) || d.evict || d.expire != 0 || f.Row.Old() && d.keep != 0
 	})
 	w.eventually(2*time.Minute, func() string {
 		if err := s.try(func(n *siteNode) error { return w.readAll(n, files) }); err != nil {

@@ -58,8 +58,9 @@ type spaceWorld struct {
 	older   map[*host]bool // hosts that still have the program of cluster version 4
 	calls   []*nodeCall    // under way
 	backups []*takenBackup
-	uploads int  // multipart uploads begun
-	stopped bool // clients and faults have ended
+	uploads int    // multipart uploads begun
+	stopped bool   // clients and faults have ended
+	evicted uint64 // files, as far as the checker of backups has seen
 	room    roomWatch
 }
 
