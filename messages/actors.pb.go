@@ -3097,6 +3097,7 @@ type BeginItem struct {
 	Tenant        string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Avoid         []uint64               `protobuf:"varint,5,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`
 	Reserved      bool                   `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"` // compaction, which frees space: it may use half of the reserve
+	Archive       bool                   `protobuf:"varint,13,opt,name=archive,proto3" json:"archive,omitempty"`  // with reserved: it may also use the last part, because a drop waits for the journal
 	Path          string                 `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                 // of the session: one put, or all parts of an upload
 	WriteBytes    uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`     // total size of the write if known, else the size up to this item
@@ -3175,6 +3176,13 @@ func (x *BeginItem) GetAvoid() []uint64 {
 func (x *BeginItem) GetReserved() bool {
 	if x != nil {
 		return x.Reserved
+	}
+	return false
+}
+
+func (x *BeginItem) GetArchive() bool {
+	if x != nil {
+		return x.Archive
 	}
 	return false
 }
@@ -15794,14 +15802,15 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\xaf\x02\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\xc9\x02\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06tenant\x18\x04 \x01(\tR\x06tenant\x12\x14\n" +
 	"\x05avoid\x18\x05 \x03(\x04R\x05avoid\x12\x1a\n" +
-	"\breserved\x18\x06 \x01(\bR\breserved\x12\x12\n" +
+	"\breserved\x18\x06 \x01(\bR\breserved\x12\x18\n" +
+	"\aarchive\x18\r \x01(\bR\aarchive\x12\x12\n" +
 	"\x04path\x18\a \x01(\tR\x04path\x12\x14\n" +
 	"\x05write\x18\b \x01(\x04R\x05write\x12\x1f\n" +
 	"\vwrite_bytes\x18\t \x01(\x04R\n" +

@@ -675,7 +675,7 @@ func (x *LinkStamp) GetSeen() []*LinkStamp_Seen {
 }
 
 // manifest row: m/<manifest 16 hex>/<chunk 8 hex>: up to ManifestChunkExtents extents
-// share row: M/<manifest 16 hex> -> how many file rows have the manifest beside the first, 16 hex
+// share row: M/<manifest 16 hex> -> how many file rows have the manifest, less one, 16 hex
 type ManifestRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Extents       []*Extent              `protobuf:"bytes,1,rep,name=extents,proto3" json:"extents,omitempty"`

@@ -31,7 +31,7 @@ type pin struct {
 func (p *Pins) hold(m *messages.ReaderPin, now time.Time) error {
 	if p.byID[m.Id] == nil && len(p.byID) >= maxPins {
 		if p.expire(now, false); len(p.byID) >= maxPins {
-			return model.Errorf(model.CodeOverloaded, "pin", "%d downloads are under way; try again", maxPins)
+			return model.Errorf(model.CodeOverloaded, "pin", "%d downloads are in progress; try again", maxPins)
 		}
 	}
 	if p.byID == nil {

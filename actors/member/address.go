@@ -112,7 +112,7 @@ func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusRepl
 
 func foundedByMistake(conflict string) error {
 	return model.Errorf(model.CodeConflict, "start", "%s. This node started on an empty data directory without "+
-		"--join, and founded a second cluster. Mount its disk or correct --data-dir. If the disk is lost, start on an "+
+		"--join, and created a second cluster. Mount its disk or correct --data-dir. If the disk is lost, start on an "+
 		"empty directory with --join. To use this directory, or copy out files that were written to it, start with "+
 		"another --rpc and --http", conflict)
 }

@@ -92,7 +92,9 @@ func (s *sources) fromLog(d *source, items []archive.Item, report *Report) (*bas
 		return nil, nil
 	}
 	b, err := newestSnapshot(op, d.dir.FS)
-	if err != nil || b.applyLog(d.dir.FS, committed, nil) != nil && b.cat.Err() != nil || b.cat.Cluster() == nil {
+	usable := err == nil && (b.applyLog(d.dir.FS, committed, nil) == nil || b.cat.Err() == nil) &&
+		b.cat.Cluster() != nil
+	if !usable {
 		return nil, nil // a checkpoint may be intact
 	}
 	b.generation = b.cat.Cluster().Generation

@@ -4,7 +4,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// sharers returns how many file rows have a manifest beside the first.
+// sharers returns how many file rows have a manifest in addition to the first.
 func (c *Catalog) sharers(manifest uint64) uint64 {
 	value, _ := c.ix.Get(idKey(prefixShare, manifest))
 	n, _ := parseHex(value, 16)

@@ -130,7 +130,11 @@ func playClocks(t *testing.T, random *rand.Rand) {
 	right = work(6)
 	var slack time.Duration
 	for round := range 1 + random.IntN(3) {
-		by := pick(-1, 1) * pick(10*time.Second, 50*time.Second, 5*time.Minute, time.Hour, 30*day, 10*year)
+		back := pick(-1, 1) < 0
+		by := pick(10*time.Second, 50*time.Second, 5*time.Minute, time.Hour, 30*day, 10*year)
+		if back {
+			by = -by
+		}
 		set := func(wrongBy time.Duration) {
 			if m.wrongBy = wrongBy; random.IntN(2) == 0 {
 				m.restart(2*time.Second, wrongBy)

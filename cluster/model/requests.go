@@ -73,6 +73,6 @@ type Source struct {
 type Pin interface {
 	// Renew tells that the reader makes progress. Call it for every read; it rarely costs anything.
 	Renew(ctx context.Context)
-	// Release ends the pin once the reader has been idle for this long. With 0 it ends at once.
+	// Release ends the pin once the reader has been idle for this long. With 0 it ends immediately.
 	Release(ctx context.Context, idle time.Duration)
 }

@@ -33,6 +33,9 @@ func CompactionRoom(r *messages.CapacityReport) uint64 {
 	return r.WritableBytes + (r.FreeBytes-min(r.FreeBytes, r.WritableBytes))/2
 }
 
+// ArchiveRoom returns how much of a disk compaction leaves free for the archive: 8 MiB, of a small disk less.
+func ArchiveRoom(total uint64) uint64 { return RoomForVolume(total) / 8 }
+
 // Shortfall returns how many bytes should be freed on a disk, once `freeing` bytes are. It is 0 unless the disk is
 // about to reject tier 3. Then it is a twentieth of the usable space more than the least, so that it is not short again
 // at once.

@@ -34,7 +34,7 @@ func (a *Archive) writeFile(
 		Header: &messages.Header{Request: a.number},
 		Items: []*messages.BeginItem{{
 			Item: a.number, Tier: uint32(model.TierCritical), Bytes: uint64(len(body)), Tenant: model.SystemTenant,
-			Reserved: true,
+			Reserved: true, Archive: true,
 		}},
 	})
 }

@@ -45,6 +45,9 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 		room := placement.Room(s.Report, fullShare, model.Tier(item.Tier))
 		if item.Reserved {
 			room = int64(placement.CompactionRoom(s.Report))
+			if !item.Archive {
+				room = min(room, int64(s.Report.FreeBytes)-int64(placement.ArchiveRoom(s.Report.TotalBytes)))
+			}
 		}
 		if int64(s.Granted+item.Bytes) > room {
 			return false
