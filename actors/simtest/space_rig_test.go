@@ -201,9 +201,6 @@ func (w *spaceWorld) eventually(limit time.Duration, problem func() string) {
 
 func (w *spaceWorld) now() time.Duration { return w.world.Elapsed() }
 
-// chance returns true in one of n calls.
-func (w *spaceWorld) chance(n int) bool { return w.world.Rand().IntN(n) == 0 }
-
 // newestCatalog returns the catalog of a running host that has applied most, or nil.
 func (s *site) newestCatalog() (newest *rules.Catalog) {
 	for _, h := range s.currentHosts() {
