@@ -76,7 +76,7 @@ func TestStart_RefusesADirectoryThatItCannotTrustAndSaysWhatToDo(t *testing.T) {
 			for _, n := range names {
 				require.NoError(t, os.Remove(n))
 			}
-		}, []string{"snapshots/", "restore", "corrupt"}},
+		}, []string{"snapshots/", "tiercel recover", "corrupt"}},
 		{"a log that is gone", func(t *testing.T, dir string) {
 			names, err := filepath.Glob(filepath.Join(dir, "log/*"))
 			require.NoError(t, err)
