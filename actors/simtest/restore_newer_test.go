@@ -149,7 +149,14 @@ func TestStory_TheScanAfterARestoreSurvivesCrashesAndIgnoresQuotas(t *testing.T)
 	delete(want, "/cache/1")
 	p.requireAll(want)
 	p.requireFound(newer)
-	assert.Len(t, p.lostAndFound(), len(newer))
+	// A write whose volume was sealed before its commit was repeated in another volume, and has left two records.
+	var origins, records []string
+	for _, path := range p.lostAndFound() {
+		origin, record, _ := strings.Cut(strings.TrimPrefix(path, "/lost+found/2"), "~")
+		assert.NotContains(t, records, record, "a record was stored twice")
+		origins, records = append(origins, origin), append(records, record)
+	}
+	assert.ElementsMatch(t, newer, slices.Compact(origins))
 	require.Empty(t, p.story.bad)
 }
 

@@ -185,6 +185,17 @@ func TestEvict_TakesTheOldestFilesOfTier3UnderARuleOnTheDiskInNeed(t *testing.T)
 	assert.EqualValues(t, 20, events[0].Files.Bytes)
 }
 
+func TestEvict_SparesOtherTiersHoweverGreatTheNeed(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/", Evict: true}))
+	r.mustDo(r.putInto(1, "/critical", 10))
+	r.mustDo(r.putInto(2, "/standard", 10))
+	r.mustDo(r.putInto(3, "/cache", 10))
+	r.pass(time.Second)
+	r.mustDo(evict(1 << 40))
+	assert.ElementsMatch(t, []string{"/critical=10", "/standard=10"}, r.versions())
+}
+
 func TestEvict_FreesSpaceThoughABackupRefersToIt(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(withSettings(settings.Defaults()))

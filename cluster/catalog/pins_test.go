@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/catalog"
-	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
@@ -32,9 +31,10 @@ func TestBackupPin_KeepsItsNewestSnapshot(t *testing.T) {
 	assert.Equal(t, id+1, r.c.Cluster().Pins[0].Snapshot)
 }
 
-func TestBackupPin_IsRefusedIfThereAreTooMany(t *testing.T) {
+func TestBackupPin_IsNotGivenIfThereAreTooMany(t *testing.T) {
 	r := backupRig(t)
 	r.load(catalog.MaxBackupPins, func(int) *messages.Command { return setPin(&messages.SetPin{}) })
-	r.refuses(model.CodeConflict, setPin(&messages.SetPin{}))
+	assert.Zero(t, r.mustDo(setPin(&messages.SetPin{})).Id, "the backup goes on without a pin")
+	assert.Len(t, r.c.Cluster().Pins, catalog.MaxBackupPins)
 	r.mustDo(setPin(&messages.SetPin{Id: r.c.Cluster().Pins[0].Id}))
 }

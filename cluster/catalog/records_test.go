@@ -180,7 +180,7 @@ func TestUpgrade_CountsSharedRecordsOnceWhileFilesChange(t *testing.T) {
 	r.mustDo(versioning("/v/", enabled))
 	r.load(1500, func(i int) *messages.Command { return r.put(fmt.Sprint("/f", i), 10) })
 	first := r.mustDo(r.put("/v/large", bodies(100)...)).Version
-	r.mustDo(r.put("/v/large", 10))
+	r.mustDo(keyed("k", r.put("/v/large", 10))) // the key's rows lie between the files and the manifests
 	distinct := r.volume(1).LiveBytes
 	r.mustDo(changeVersion(messages.ChangeVersion_RESTORE, "/v/large", first))
 	require.Equal(t, distinct+100*50, r.volume(1).LiveBytes, "version 4 counts each reference")
