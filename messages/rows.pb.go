@@ -2165,7 +2165,7 @@ type ClusterRow struct {
 	// has one of them was made by a master whose part of the log is lost: it is never deleted.
 	NeverGiven      []*VolumeRange `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
 	Pins            []*BackupPin   `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"`                                               // oldest first
-	ExpiredSnapshot uint64         `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired
+	ExpiredSnapshot uint64         `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired or was released
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }

@@ -28,6 +28,7 @@ func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult 
 	pin := cluster.Pins[i]
 	switch {
 	case set.GetRelease():
+		cluster.ExpiredSnapshot = max(cluster.ExpiredSnapshot, pin.Snapshot)
 		cluster.Pins = slices.Delete(cluster.Pins, i, i+1)
 	case set.GetSnapshot() != 0 && set.Snapshot < pin.Id:
 		return badField("snapshot")

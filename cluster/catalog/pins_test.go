@@ -31,6 +31,15 @@ func TestBackupPin_KeepsItsNewestSnapshot(t *testing.T) {
 	assert.Equal(t, id+1, r.c.Cluster().Pins[0].Snapshot)
 }
 
+// Backups that are rotated by release overlap like those that expire. Otherwise their volumes are never compacted.
+func TestBackupPin_ThatIsReleasedCountsAsExpired(t *testing.T) {
+	r := backupRig(t)
+	id := r.mustDo(setPin(&messages.SetPin{})).Id
+	r.mustDo(setPin(&messages.SetPin{Id: id, Snapshot: id + 1}))
+	r.mustDo(setPin(&messages.SetPin{Id: id, Release: true}))
+	assert.Equal(t, id+1, r.c.Cluster().ExpiredSnapshot)
+}
+
 func TestBackupPin_IsNotGivenIfThereAreTooMany(t *testing.T) {
 	r := backupRig(t)
 	r.load(catalog.MaxBackupPins, func(int) *messages.Command { return setPin(&messages.SetPin{}) })
