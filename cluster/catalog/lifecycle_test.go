@@ -185,6 +185,18 @@ func TestEvict_TakesTheOldestFilesOfTier3UnderARuleOnTheDiskInNeed(t *testing.T)
 	assert.EqualValues(t, 20, events[0].Files.Bytes)
 }
 
+func TestEvict_SparesAFileWhoseBytesAnotherFileKeeps(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/c/", Evict: true}))
+	r.mustDo(r.putInto(3, "/kept", 10))
+	r.mustDo(r.copyOf("/kept", "/c/copy"))
+	r.mustDo(r.putInto(3, "/c/a", 10))
+	r.mustDo(r.copyOf("/c/a", "/c/b"))
+	r.pass(time.Second)
+	r.mustDo(evict(1 << 40))
+	assert.ElementsMatch(t, []string{"/kept=10", "/c/copy=10"}, r.versions(), "an eviction freed nothing")
+}
+
 func TestEvict_SparesOtherTiersHoweverGreatTheNeed(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/", Evict: true}))

@@ -31,6 +31,8 @@ type dump struct {
 	reports   int
 	end       uint64
 	readFails bool
+	appendFor time.Duration // how long the primary takes for an append
+	appends   int
 	walks     int
 	checks    int
 	deleted   []string // copies that workers were told to delete
@@ -152,20 +154,26 @@ func (d *dump) worker(node string) mastertest.Func {
 
 // primary has fsynced what it answers; its follower has not said so yet.
 func (d *dump) primary(ctx *runtime.Context, msg any) {
+	if late, ok := msg.(func(*runtime.Context)); ok {
+		late(ctx)
+	}
 	m, ok := msg.(*messages.AppendRecords)
 	if !ok {
 		return
 	}
+	d.appends++
 	item := m.Items[0]
 	assert.Zero(d.T, item.Session)
 	d.end += 150
-	ctx.Reply(&messages.AppendRecordsReply{Header: messages.ReplyHeader(m.Header), Volume: 9,
+	reply := &messages.AppendRecordsReply{Header: messages.ReplyHeader(m.Header), Volume: 9,
 		Items: []*messages.AppendedItem{{
 			Item: item.Item, DurableOn: []string{"w-1"}, InSync: []string{"w-1"},
 			Extent: &messages.Extent{
 				Volume: 9, Generation: 4, Offset: d.end - 150, RecordBytes: 150, BodyBytes: uint64(len(item.Body)),
 			},
-		}}})
+		}}}
+	to := ctx.Sender()
+	ctx.After(d.appendFor, func(ctx *runtime.Context) { ctx.Send(to, reply) })
 }
 
 // commits grants volume 9 and does to the rows what apply would.
@@ -218,6 +226,20 @@ func TestCompactor_DoesNotWaitForAFollowerThatWasFenced(t *testing.T) {
 	d.compact(moveTimeout / 2)
 	assert.True(t, d.dropped())
 	assert.Len(t, d.reads, 4, "the record that it lacks is moved again")
+}
+
+func TestCompactor_WaitsForASlowTargetUnlessItWasSealed(t *testing.T) {
+	d := newDump(t, 1)
+	d.appendFor = (sealedLimit + stepLimit) / 2
+	d.compact(2 * stepLimit)
+	assert.True(t, d.dropped(), "the append to a slow volume was abandoned")
+	assert.Equal(t, 1, d.appends)
+
+	d = newDump(t, 1)
+	d.appendFor = (sealedLimit + stepLimit) / 2
+	d.Status.Volumes[1].State, d.Status.Volumes[1].LiveBytes = messages.VolumeState_SEALED, 1<<30
+	d.compact(stepLimit)
+	assert.Len(t, d.left, 1)
 }
 
 func TestCompactor_HasABoundedNumberUnderWay(t *testing.T) {

@@ -13,18 +13,18 @@ import (
 // Limits of a pass.
 const (
 	passRows  = 256      // records in one page
-	passMoves = 64       // extents on their way at once
+	passMoves = 64       // extents in flight
 	passBytes = 64 << 20 // of their content
 	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
 	moveTimeout = 15 * time.Second
 	stepLimit   = 10 * time.Second
-	// appendLimit is shorter, because a volume that was sealed meanwhile does not answer at all.
-	appendLimit = 4 * time.Second
-	// passWaiting is how many moves wait for bandwidth at once, each for at most waitLimit. Then the next pass asks
+	// sealedLimit is the timeout of an append to a volume that was sealed meanwhile, which may never reply.
+	sealedLimit = 4 * time.Second
+	// passWaiting is how many moves may wait for bandwidth, each for at most waitLimit. Then the next pass asks
 	// again.
 	passWaiting = 4
 	waitLimit   = 2 * time.Minute
-	// passRest is the pause after a pass that moved nothing, because the cause rarely disappears at once. It doubles up
+	// passRest is the pause after a pass that moved nothing, because the cause rarely disappears soon. It doubles up
 	// to passRestMax.
 	passRest    = 5 * time.Second
 	passRestMax = time.Minute
@@ -86,7 +86,7 @@ func (c *Compactor) advance(ctx *runtime.Context) {
 	}
 }
 
-// windowBytes returns how much content may be on its way at once. A fault turns it all into dead copies, so it is only
+// windowBytes returns how much content may be in flight. A fault turns it all into dead copies, so it is only
 // a part of the room on any disk that is short of space: the rest is needed to free them.
 func (c *Compactor) windowBytes() uint64 {
 	window := uint64(passBytes)
@@ -183,13 +183,19 @@ func (c *Compactor) sweep(ctx *runtime.Context) {
 			if age >= compactProof {
 				c.prove(ctx, m)
 			}
-		case m.step == moveAppending && age >= appendLimit:
+		case m.step == moveAppending && age >= sealedLimit && !c.takesWrites(m.target):
 			c.end(ctx, m)
 		case m.step != moveProving && age < stepLimit:
 		default:
 			c.end(ctx, m)
 		}
 	}
+}
+
+// takesWrites reports whether a volume is open, or newer than the rows that the compactor has read.
+func (c *Compactor) takesWrites(volume uint64) bool {
+	row := c.rows[volume]
+	return row == nil || row.State == messages.VolumeState_OPEN
 }
 
 // end takes a move out of the window, whether it succeeded or not.

@@ -71,7 +71,7 @@ type Coordinator struct {
 	shipped   journaled
 	expiry    expiry
 	space     *messages.SpaceReport    // the compactor's newest
-	fullSince map[model.Tier]time.Time // of the first refusal for lack of room since the last grant
+	fullSince map[writeClass]time.Time // of the first refusal for lack of room since the last grant
 	raised    uint32                   // cluster version that this master has logged; Cluster shows it a round later
 	freedAt   uint64                   // log index of the newest command of a client that may have left dead space
 
@@ -95,7 +95,7 @@ func New(cfg Config) *Coordinator {
 		cfg: cfg, View: workers.NewView(), proposals: make(map[uint64]*proposal), reason: "the master has just started",
 		latencies: make(map[string][]*messages.PeerLatency), usable: make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant), quotas: newQuotas(),
-		fullSince: make(map[model.Tier]time.Time),
+		fullSince: make(map[writeClass]time.Time),
 	}
 	c.volumes = volumes.New(volumes.Config{
 		Term: cfg.Term, CatalogPath: cfg.CatalogPath, WorkerPath: cfg.WorkerPath, MembershipPath: cfg.MembershipPath,

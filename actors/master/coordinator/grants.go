@@ -34,9 +34,7 @@ func (c *Coordinator) grant(
 			"a volume with more copies is being opened"))
 	case ok:
 		c.take(tier, open[i].Volume, item.Bytes)
-		if !item.Reserved {
-			delete(c.fullSince, tier)
-		}
+		c.granted(item)
 		if item.Batch != 0 {
 			given[batchOf(session, item)] = open[i].Volume
 		}
@@ -47,7 +45,7 @@ func (c *Coordinator) grant(
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"each open volume of tier %d has a replica on a full disk; others are being opened elsewhere", item.Tier))
 	case full || c.AllFull():
-		g.Error = messages.FromError(c.noRoom(c.whyFull(tier), c.freeing(tier, now)))
+		g.Error = messages.FromError(c.noRoom(c.whyFull(tier), c.freeing(item, now)))
 	case c.AllFailing() != "":
 		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"no disk takes new content; that of %s", c.AllFailing()))

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -69,14 +70,31 @@ func (c *Coordinator) noRoom(text string, freeing bool) error {
 	return err
 }
 
-// freeing reports whether space may be about to be freed for a tier that has no room now.
-func (c *Coordinator) freeing(tier model.Tier, now time.Time) bool {
-	// A disk reports a dropped volume later than the catalog does, so the lag also follows the end of reclaiming.
-	if c.fullSince[tier].IsZero() || c.space.GetReclaiming() || c.space.GetUnpinning() {
-		c.fullSince[tier] = now
-	}
-	return now.Sub(c.fullSince[tier]) < reportLag
+// writeClass groups the writes of one tier and of similar size. Small writes may still fit where large ones do not.
+type writeClass struct{ tier, sizeBits uint32 }
+
+func classOf(item *messages.BeginItem) writeClass {
+	return writeClass{item.Tier, uint32(bits.Len64(item.Bytes))}
 }
+
+// granted notes that writes like this one have room again.
+func (c *Coordinator) granted(item *messages.BeginItem) {
+	if !item.Reserved && len(c.fullSince) > 0 {
+		delete(c.fullSince, classOf(item))
+	}
+}
+
+// freeing reports whether space may be about to be freed for a write that has no room now.
+func (c *Coordinator) freeing(item *messages.BeginItem, now time.Time) bool {
+	// A disk reports a dropped volume later than the catalog does, so the lag also follows the end of reclaiming.
+	class := classOf(item)
+	if c.fullSince[class].IsZero() || c.reclaiming() {
+		c.fullSince[class] = now
+	}
+	return now.Sub(c.fullSince[class]) < reportLag
+}
+
+func (c *Coordinator) reclaiming() bool { return c.space.GetReclaiming() || c.space.GetUnpinning() }
 
 // withPins adds to a text about full disks which pins hold space.
 func (c *Coordinator) withPins(text string) string {
@@ -139,5 +157,7 @@ func (c *Coordinator) take(tier model.Tier, volume, bytes uint64) {
 // onSpace takes the compactor's report.
 func (c *Coordinator) onSpace(m *messages.SpaceReport) {
 	c.volumes.Squeezed, c.space = m.Squeezed, proto.CloneOf(m)
-	c.space.Squeezed = nil
+	if c.space.Squeezed = nil; c.reclaiming() {
+		clear(c.fullSince)
+	}
 }
