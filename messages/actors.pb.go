@@ -86,7 +86,7 @@ const (
 	List_RULES     List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
 	List_LIFECYCLE List_Of = 4 // no files, but the lifecycle rules whose prefix begins with this one
 	List_EFFECT    List_Of = 5 // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
-	List_DUE_MOVES List_Of = 6 // of all tenants; refused at once (no_master) unless this node is the master
+	List_DUE_MOVES List_Of = 6 // of all tenants; rejected immediately (no_master) unless this node is the master
 )
 
 // Enum value maps for List_Of.
@@ -2428,7 +2428,7 @@ type ReadLink struct {
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Ref           *LinkRef               `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
 	Query         *LinkQuery             `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
-	AsMaster      bool                   `protobuf:"varint,4,opt,name=as_master,json=asMaster,proto3" json:"as_master,omitempty"` // refused at once (no_master) unless this node is the master
+	AsMaster      bool                   `protobuf:"varint,4,opt,name=as_master,json=asMaster,proto3" json:"as_master,omitempty"` // rejected immediately (no_master) unless this node is the master
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -70,7 +70,7 @@ func TestCopy_WritesNewRecordsIfTheSourceIsNotFitToShare(t *testing.T) {
 	for name, change := range map[string]func(*messages.StatReply){
 		"the target is in another tier": func(s *messages.StatReply) { s.TierOf = 2 },
 		"the cluster is not upgraded":   func(s *messages.StatReply) { s.ClusterVersion-- },
-		"a worker is away":              func(s *messages.StatReply) { s.Away = []string{"n-3"} },
+		"a worker is down":              func(s *messages.StatReply) { s.Away = []string{"n-3"} },
 		"a replica is damaged":          func(s *messages.StatReply) { s.Volumes[2].Members[0].Damaged = true },
 		"a range is lost": func(s *messages.StatReply) {
 			s.Volumes[2].Lost = []*messages.LostRange{{From: 1000, To: 2000}}

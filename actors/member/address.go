@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/founding"
+	"tiercel/cluster/bootstrap"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
@@ -14,7 +14,7 @@ import (
 )
 
 // addressCheck finds out whether another cluster expects one of its nodes at this node's address. That happens when a
-// node without --join starts on an empty directory, and founds a second cluster.
+// node without --join starts on an empty directory, and creates a second cluster.
 //
 // A request for another node starts the check. The caller's roster must list a node at this address, and its cluster
 // must not have removed that node. The state of this node's own cluster then decides whether it stops or warns.
@@ -81,14 +81,14 @@ func (m *Member) onExpectedWorker(ctx *runtime.Context, r *messages.ListWorkersR
 	}
 }
 
-// onOwnStatus warns of the conflict, or stops a node that founded its cluster by mistake. The stop is recorded in
+// onOwnStatus warns of the conflict, or stops a node that created its cluster by mistake. The stop is recorded in
 // node.yaml, so that the node does not serve for a moment after each restart.
 func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusReply) {
 	c, id, address := &m.addressCheck, m.cfg.Identity(), ctx.Runtime().Address()
 	if c.node == "" || s.Error != nil || s.Cluster == nil {
 		return // the next misdirected request starts the check again
 	}
-	founder := founding.Founder{
+	self := bootstrap.Node{
 		Joins: len(m.cfg.Join) > 0, Generation: id.Generation, Workers: len(s.Workers),
 		HasData: slices.ContainsFunc(s.Totals, func(t *messages.TenantRow) bool { return t.Files+t.UsedBytes > 0 }),
 		Starts:  id.Incarnation, Uptime: ctx.Now().Sub(m.began),
@@ -96,7 +96,7 @@ func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusRepl
 	conflict := fmt.Sprintf("another cluster (%s, with a node at %s) expects its node %s at this address, %s",
 		c.cluster, c.caller, c.node, address)
 	c.node, c.confirmed = "", ctx.Now()
-	if !founder.ByMistake() {
+	if !self.ByMistake() {
 		ctx.Log().Warn("this node's address is in use in another cluster", "reason", conflict)
 		m.cfg.Warn(warning.AddressConflict.Newf("%s: %s. The two clusters share no files. If this node runs on the "+
 			"wrong data directory, copy out its files and restart it on the right one. Otherwise remove that worker "+

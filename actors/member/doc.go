@@ -7,7 +7,7 @@
 // It owns the addresses of the other nodes (also kept in node.yaml, for the next start) and the newest announcement of
 // a master (messages.MasterReady). It ends the process with a reason if another process uses this node's identity, if
 // the cluster is not the node's own, if the node has left the cluster, if an operator took the cluster over while the
-// node was away, or if the node founded a second cluster by mistake (address.go).
+// node was offline, or if the node created a second cluster by mistake (address.go).
 //
 // Invariants: a node that was started to join never founds a cluster; an announcement of an older epoch changes
 // nothing; no other actor runs before the node is admitted.

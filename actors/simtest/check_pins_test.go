@@ -177,8 +177,8 @@ func (w *spaceWorld) checkBackups() {
 	}
 }
 
-// restore replaces the cluster by a new founder with a backup, which the old nodes join as workers. Every version in
-// the backup must then be readable, unless a rule may remove it. The reference model ends here.
+// restore replaces the cluster with a new node restored from a backup. The old nodes join it as workers. Every version
+// in the backup must then be readable, unless a rule may remove it. The reference model ends here.
 func (w *spaceWorld) restore(b *takenBackup) {
 	w.t.Helper()
 	w.checkBackups()
@@ -190,7 +190,7 @@ func (w *spaceWorld) restore(b *takenBackup) {
 	w.wan.cuts++ // or the link brings newer files back
 	disk := vfs.NewMemFS(w.seed)
 	_, err := recovery.Restore(recovery.Options{
-		Dirs: []recovery.Dir{{Name: "founder", FS: disk}}, Backup: b.file, Random: randomReader{s.random},
+		Dirs: []recovery.Dir{{Name: "restored", FS: disk}}, Backup: b.file, Random: randomReader{s.random},
 		Now: w.world.Now(),
 	})
 	require.NoError(w.t, err)
@@ -200,7 +200,7 @@ func (w *spaceWorld) restore(b *takenBackup) {
 	require.NoError(w.t, err)
 	s.params.Nodes++
 	w.addHost(s, disk, largeDisk, false)
-	w.until("the founder serves", s.serving)
+	w.until("the restored node serves", s.serving)
 	for _, h := range old {
 		h.turnOn()
 	}

@@ -21,7 +21,7 @@ import (
 const (
 	// convergeWithin is longer than the lease of a reader's pin whose release was lost.
 	convergeWithin = 12 * time.Minute
-	// copyOverhead bounds what a copy of a volume takes beside its records.
+	// copyOverhead bounds the space that a replica uses in addition to its records.
 	copyOverhead = 512
 )
 

@@ -208,7 +208,7 @@ func (w *spaceWorld) rollBack(path string, i int) *fileRequest {
 	return r
 }
 
-// purge deletes the oldest version of a file for good. That must not be its only one.
+// purge permanently deletes the oldest version of a file. The file must have another version.
 func (w *spaceWorld) purge(path string) *fileRequest {
 	f := w.model.file(path)
 	return &fileRequest{

@@ -82,7 +82,7 @@ type modelFile struct {
 	versions  lineage
 	unsure    bool
 	otherwise lineage       // if unsure: the versions if the last request has taken effect
-	changedAt time.Duration // when its last request ended; forever while one is under way
+	changedAt time.Duration // when its last request ended; forever while one is in flight
 }
 
 type reference struct {

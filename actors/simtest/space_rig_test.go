@@ -56,7 +56,7 @@ type spaceWorld struct {
 	spaceParams
 	model   reference
 	older   map[*host]bool // hosts that still have the program of cluster version 4
-	calls   []*nodeCall    // under way
+	calls   []*nodeCall    // in flight
 	backups []*takenBackup
 	uploads int    // multipart uploads begun
 	stopped bool   // clients and faults have ended
@@ -129,7 +129,7 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 
 func wholeSeconds(d time.Duration) uint64 { return uint64(d / time.Second) }
 
-// boot starts what a process runs beside its actors, and ends the calls of the host's previous process.
+// boot starts the parts of a process that are not actors, and ends the calls of the host's previous process.
 func (w *spaceWorld) boot(s *site, h *host, rt runtime.Runtime) error {
 	for _, c := range slices.Clone(w.calls) {
 		if c.host == h {

@@ -74,7 +74,7 @@ func TestSpace_CompactionEndsThoughItsMovesFillWholeVolumes(t *testing.T) {
 
 func TestSpace_ADownloadOutlastsAnOverwriteAndAFailover(t *testing.T) {
 	w := newSpaceWorld(t, spaceParams{seed: 3, nodes: 3, disk: largeDisk, dirs: plainDirs()})
-	w.run(15 * time.Second) // the lead has gone to the best candidate
+	w.run(15 * time.Second) // leadership has moved to the best candidate
 	w.must(w.put("/models/weights", 60<<10))
 	var result error
 	n, done := w.a.nodes[w.a.story.other(w.a.master())], false

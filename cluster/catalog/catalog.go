@@ -34,7 +34,7 @@ type Catalog struct {
 	garbage       int                         // rows under prefixGarbage
 	lostAt        uint64                      // log index of the newest lost range
 	limited       map[string]bool             // tenants with a limit
-	survey        *survey                     // the survey under way, or nil; not part of the state
+	survey        *survey                     // the survey in progress, or nil; not part of the state
 	byTier        tierUse
 	rules         map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
 	links         []*linkEnd                                    // by name

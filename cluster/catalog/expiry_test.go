@@ -129,7 +129,7 @@ func TestExpire_GetsPastVersionsThatStay(t *testing.T) {
 		r.mustDo(versioning("/short/", enabled, 3600))
 		r.mustDo(versioning("/short/", enabled, 1))
 		if steps {
-			assert.Equal(t, time.Second, r.c.ExpireAfter(), "a shorter limit applies at once")
+			assert.Equal(t, time.Second, r.c.ExpireAfter(), "a shorter limit applies immediately")
 		}
 		r.mustDo(r.put("/always/a"))
 		r.mustDo(r.put("/always/a"))

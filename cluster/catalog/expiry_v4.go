@@ -116,7 +116,7 @@ func (c *Catalog) versionExpired(tenant, path string, row *messages.FileRow) (ex
 	}
 	next := pastDirectory(rule.Prefix)
 	if key, _ := c.seek(ruleKey(tenant, path)); strings.HasPrefix(key, ruleKey(tenant, rule.Prefix)) {
-		next = key[len(ruleKey(tenant, "")):] // a directory below has a rule of its own
+		next = key[len(ruleKey(tenant, "")):] // a subdirectory has a separate rule
 	}
 	return false, fileKey(tenant, oldBegin+next)
 }

@@ -43,7 +43,7 @@ func TestBackupPin_ThatIsReleasedCountsAsExpired(t *testing.T) {
 func TestBackupPin_IsNotGivenIfThereAreTooMany(t *testing.T) {
 	r := backupRig(t)
 	r.load(catalog.MaxBackupPins, func(int) *messages.Command { return setPin(&messages.SetPin{}) })
-	assert.Zero(t, r.mustDo(setPin(&messages.SetPin{})).Id, "the backup goes on without a pin")
+	assert.Zero(t, r.mustDo(setPin(&messages.SetPin{})).Id, "the backup continues without a pin")
 	assert.Len(t, r.c.Cluster().Pins, catalog.MaxBackupPins)
 	r.mustDo(setPin(&messages.SetPin{Id: r.c.Cluster().Pins[0].Id}))
 }

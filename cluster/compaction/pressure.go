@@ -40,7 +40,7 @@ func SealToReclaim(row *messages.VolumeRow, end, disk uint64, settings *messages
 	if row.State != messages.VolumeState_OPEN || dead < minDeadBytes {
 		return false
 	}
-	if p == Short { // it would be sealed at once, again and again
+	if p == Short { // otherwise each new volume would be sealed immediately
 		least = placement.RoomForVolume(disk) / 4
 	}
 	return p == Squeezed && row.LiveBytes == 0 || share > 0 && float64(dead) >= share*float64(end) && dead >= least

@@ -37,8 +37,8 @@ func CompactionRoom(r *messages.CapacityReport) uint64 {
 func ArchiveRoom(total uint64) uint64 { return RoomForVolume(total) / 8 }
 
 // Shortfall returns how many bytes should be freed on a disk, once `freeing` bytes are. It is 0 unless the disk is
-// about to reject tier 3. Then it is a twentieth of the usable space more than the least, so that it is not short again
-// at once.
+// about to reject tier 3. Then it is the minimum plus 5% of the usable space, so that the disk does not immediately run
+// short again.
 func Shortfall(r *messages.CapacityReport, fullShare float64, freeing int64) uint64 {
 	if r.GetTotalBytes() == 0 || r.Failing != "" {
 		return 0

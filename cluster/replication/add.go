@@ -107,17 +107,17 @@ func (p *planner) add(v *volume) {
 	}
 }
 
-// choose picks a worker for a copy next to the copies on beside. allowed, if not nil, limits the workers. decision has
-// the scores. If there is no worker, blocked says why; if both are empty, the best worker is busy, and waiting for it
-// is better than a worse place.
-func (p *planner) choose(v *volume, beside []string, allowed func(*Worker) bool) (node, decision, blocked string) {
+// choose picks a worker for a copy in addition to those on holders. allowed, if not nil, limits the workers. decision
+// has the scores. If there is no worker, blocked says why; if both are empty, the best worker is busy, and waiting for
+// it is better than a worse place.
+func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool) (node, decision, blocked string) {
 	all := p.candidates(allowed)
 	req := placement.Request{
-		Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: beside,
+		Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders,
 		Preference: tier.Preference(p.in.Tiers, v.tier),
 	}
 	best, judged := placement.Pick(req, all, p.in.Weights)
-	if len(best) == 0 && allowed == nil && len(beside) < v.wanted {
+	if len(best) == 0 && allowed == nil && len(holders) < v.wanted {
 		// A missing copy comes before the writes of clients, so it may use the space that they must leave free.
 		for i := range all {
 			all[i].Watermark = ""
@@ -131,14 +131,14 @@ func (p *planner) choose(v *volume, beside []string, allowed func(*Worker) bool)
 		return best[0], placement.Decision(judged, 1), ""
 	}
 	// The best worker is busy. Take another one if it is as far from the other copies and has as good a disk. Pick
-	// still gets the nodes in beside, to know where the other copies are.
+	// still gets the nodes in holders, to know where the other copies are.
 	free := slices.DeleteFunc(slices.Clone(all), func(w placement.Worker) bool {
-		return !p.room(w.Node) && !slices.Contains(beside, w.Node)
+		return !p.room(w.Node) && !slices.Contains(holders, w.Node)
 	})
 	next, others := placement.Pick(req, free, p.in.Weights)
 	if len(next) == 0 || p.workers[next[0]].Slow != "" && p.workers[best[0]].Slow == "" ||
 		others[0].Terms.Disk < judged[0].Terms.Disk ||
-		p.spread(append(slices.Clone(beside), next[0])).compare(p.spread(append(slices.Clone(beside), best[0]))) < 0 {
+		p.spread(append(slices.Clone(holders), next[0])).compare(p.spread(append(slices.Clone(holders), best[0]))) < 0 {
 		return "", "", ""
 	}
 	return next[0], placement.Decision(others, 1), ""

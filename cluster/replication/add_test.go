@@ -6,7 +6,7 @@ import (
 	"tiercel/cluster/replication"
 )
 
-// Two volumes need a copy beside the one on b. The first copy goes to c, which is then busy.
+// Two volumes need a copy in addition to the one on b. The first copy goes to c, which is then busy.
 func TestPlan_WaitsForABusyWorkerRatherThanUseAWorsePlace(t *testing.T) {
 	place := func(dc, rack, disk string) func(*replication.Worker) {
 		return func(w *replication.Worker) { w.DC, w.Rack, w.DiskType = dc, rack, disk }

@@ -45,7 +45,7 @@ FILE here reads them.
 Afterwards start the first node, then the others with --join. Before a former voter that you
 could not name is started, make a worker of it:
   tiercel recover --worker --data-dir DIR --yes
-Do the same for a node whose log is lost or damaged in a cluster that goes on. It keeps its id
+Do the same for a node whose log is lost or damaged in a running cluster. It keeps its id
 and its volumes, and votes again under a new Raft id. If its log is still readable and it has not
 met the recovered cluster, add --discard-log to confirm that the log must not be used.
 

@@ -128,7 +128,7 @@ func recoverSteps(r *recovery.Report) []string {
 	if len(r.Absent) > 0 {
 		steps = append(steps,
 			"start the workers that were not named here with --join HOST:PORT, the rpc address of the first.\n"+
-				"On a former voter, run this first, or its volumes are set aside:\n"+oldVoter,
+				"On a former voter, run this first, or its volumes are quarantined:\n"+oldVoter,
 			neverAgain)
 	}
 	return steps

@@ -25,7 +25,7 @@ func (a *app) restoreCommand() *command {
 backup FILE, one generation higher. Then:
 1. start that node, without --join;
 2. start the workers of the old cluster with --join and its rpc address. On a former
-   voter run this first, or its volumes are set aside:
+   voter run this first, or its volumes are quarantined:
      tiercel recover --worker --discard-log --data-dir ITS-DIR --yes
    The workers' volumes are matched with the catalog;
 3. take workers out that never come back: 'tiercel workers remove WORKER', with --force

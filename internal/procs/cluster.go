@@ -170,7 +170,7 @@ func (c *Cluster) All() []*Node { return slices.Concat(c.Nodes, c.later) }
 var usedPorts sync.Map
 
 // FreePorts asks the system for ports that nobody listens on right now. It returns no port twice: a cluster keeps
-// calling the port of a killed node, and a new founder there would stop.
+// calling the port of a killed node, and a node that created a new cluster there would stop.
 func FreePorts(n int) ([]int, error) {
 	var ports []int
 	var open []net.Listener

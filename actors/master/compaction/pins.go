@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// Readers pin volumes in the memory of their own node, and the compactor asks all nodes before it drops an emptied
+// Readers pin volumes in their local node's memory, and the compactor asks all nodes before it drops an emptied
 // volume. A reader first makes its pin and then checks that the volume is not emptied. So either the reader sees that
 // it came too late, or the compactor sees the pin. This is the protocol of hazard pointers (Michael, 2004).
 

@@ -35,7 +35,7 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 		reason = c.whyFull(tier)
 	}
 	if full {
-		reason = c.withPins("every disk is full " + c.FullUpTo() + "; reads and deletes go on")
+		reason = c.withPins("every disk is full " + c.FullUpTo() + "; reads and deletes still work")
 	}
 	if ready == c.ready && reason == c.reason {
 		return

@@ -54,7 +54,7 @@ type Keeper struct {
 	// Actions in progress. A reply is lost if an actor restarts, so each action expires after actionTimeout.
 	creating map[model.Tier]map[uint64]*creation
 	steps    map[uint64]*step
-	finished map[uint64]ended     // steps that ended during the round under way, by volume
+	finished map[uint64]ended     // steps that ended during the current round, by volume
 	last     *round               // the newest one that has ended
 	dueSince map[uint64]time.Time // since when an open volume has been worth compacting
 	sealed   []uint64             // the volumes that were sealed last

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tiercel/actors"
-	"tiercel/cluster/founding"
+	"tiercel/cluster/bootstrap"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
@@ -21,9 +21,9 @@ const (
 // Init implements httpapi.Node. It waits until this node serves and the nodes that answered have joined, also if the
 // cluster exists already: the caller's next command needs that.
 func (s *serving) Init(ctx context.Context) (api.Founding, error) {
-	addresses := founding.Addresses(s.cfg.Join)
+	addresses := bootstrap.Addresses(s.cfg.Join)
 	replies := s.survey(ctx, addresses, "")
-	decision, err := founding.Decide(string(s.data.Dir.Identity().ClusterID), addresses, replies)
+	decision, err := bootstrap.Decide(string(s.data.Dir.Identity().ClusterID), addresses, replies)
 	if err != nil {
 		return api.Founding{}, err
 	}
@@ -54,7 +54,7 @@ func (s *serving) Init(ctx context.Context) (api.Founding, error) {
 	return out, nil
 }
 
-// survey sends AskFounding to the first address and then to all others, as founding.Decide requires. The reply of a
+// survey sends AskFounding to the first address and then to all others, as bootstrap.Decide requires. The reply of a
 // node that does not answer is nil.
 func (s *serving) survey(ctx context.Context, addresses []string, founder string) []*messages.AskFoundingReply {
 	replies := make([]*messages.AskFoundingReply, len(addresses))

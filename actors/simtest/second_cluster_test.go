@@ -9,19 +9,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors"
-	"tiercel/cluster/founding"
+	"tiercel/cluster/bootstrap"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
 
-// startFounder starts a node without --join on an empty disk, at the address of a stopped host. The node is isolated,
-// and is not part of the story's cluster.
-func (p *probe) startFounder(stopped *host, randomPort bool) *probe {
+// startStandalone starts a node without --join on an empty disk, at the address of a stopped host. The node is
+// isolated, and is not part of the story's cluster.
+func (p *probe) startStandalone(stopped *host, randomPort bool) *probe {
 	s, address := p.story, stopped.node.Address()
 	stopped.node.Move(s.freshAddress())
-	h := &host{story: s, number: 1, name: "founder", tune: func(o *actors.Options) {
+	h := &host{story: s, number: 1, name: "standalone", tune: func(o *actors.Options) {
 		o.Join, o.RandomPort = nil, randomPort
 	}}
 	h.node = s.world.AddNodeAt(address, h.name, vfs.NewMemFS(1), 1, h.boot)
@@ -40,27 +40,27 @@ func (p *probe) hasAddressConflict() (state string, warned bool) {
 	})
 }
 
-func TestStory_AFounderOnAnEmptyDiskStopsWhenItsClusterCalls(t *testing.T) {
+func TestStory_AStandaloneNodeOnAnEmptyDiskStopsWhenItsClusterCalls(t *testing.T) {
 	for _, nodes := range []int{2, 3} { // of two nodes the other one has no master
 		p := newClusterProbe(t, 830, nodes)
 		w := p.story.world
 		p.story.hosts[0].turnOff(false)
 		w.Run(3 * time.Second)
-		founder := p.startFounder(p.story.hosts[0], false).host
+		standalone := p.startStandalone(p.story.hosts[0], false).host
 		require.Nil(t, p.put("/models/early", "before the first call", nil).Error)
 		w.HealAll()
-		stopped := func() bool { return !founder.node.Up() }
+		stopped := func() bool { return !standalone.node.Up() }
 		require.True(t, w.RunUntil(stopped, 5*time.Second), "%d nodes: it serves a second store", nodes)
-		assert.Equal(t, model.CodeConflict, model.CodeOf(founder.node.Halted()))
+		assert.Equal(t, model.CodeConflict, model.CodeOf(standalone.node.Halted()))
 
-		w.Isolate(founder.name)
-		founder.node.Restart()
+		w.Isolate(standalone.name)
+		standalone.node.Restart()
 		require.True(t, w.RunUntil(stopped, time.Second), "a restart serves the second store again")
-		assert.False(t, founder.ready)
+		assert.False(t, standalone.ready)
 
 		w.HealAll()
-		founder.node.Move(p.story.freshAddress())
-		founder.node.Restart()
+		standalone.node.Move(p.story.freshAddress())
+		standalone.node.Restart()
 		p.waitReady()
 		stat := &messages.Stat{Header: p.header(), Tenant: clientTenant, Path: "/models/early"}
 		assert.NotNil(t, ask[*messages.StatReply](p, gatewayPath, stat).Row, "its files are readable elsewhere")
@@ -72,9 +72,9 @@ func TestStory_AnEstablishedNodeOnlyWarnsWhenAnotherClusterCalls(t *testing.T) {
 	p := newClusterProbe(t, 831, 3)
 	w := p.story.world
 	p.story.hosts[0].turnOff(false)
-	p.startFounder(p.story.hosts[0], false)
+	p.startStandalone(p.story.hosts[0], false)
 	require.Nil(t, p.put("/models/a", "real data", nil).Error)
-	w.Run(founding.NewFor)
+	w.Run(bootstrap.NewFor)
 	w.HealAll()
 	w.Run(5 * time.Second)
 	require.True(t, p.host.node.Up(), "a caller stopped a cluster with data")
@@ -100,7 +100,7 @@ func TestStory_ANewClusterMayUseAnAddressThatIsFree(t *testing.T) {
 			require.Nil(t, ask[*messages.RemoveNodeReply](p, gatewayPath,
 				&messages.RemoveNode{Header: p.header(), Node: string(old.name), Forced: true}).Error)
 		}
-		p.startFounder(old, why == "the system chose the port")
+		p.startStandalone(old, why == "the system chose the port")
 		w.HealAll()
 		w.Run(5 * time.Second)
 		require.NotZero(t, p.host.node.Counters().Misdirected.Load(), why)

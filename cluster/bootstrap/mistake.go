@@ -1,4 +1,4 @@
-package founding
+package bootstrap
 
 import "time"
 
@@ -6,9 +6,9 @@ import "time"
 // address has reconnected.
 const NewFor = time.Minute
 
-// Founder describes a node that runs at an address where another cluster expects one of its nodes.
-type Founder struct {
-	Joins      bool   // it has --join, so it did not found its cluster by default
+// Node describes a node that runs at an address where another cluster expects one of its nodes.
+type Node struct {
+	Joins      bool   // it has --join, so it did not create its cluster by default
 	Generation uint64 // above 1 after a takeover, recovery or restore
 	Workers    int    // of its cluster
 	HasData    bool
@@ -16,9 +16,9 @@ type Founder struct {
 	Uptime     time.Duration
 }
 
-// ByMistake reports whether the node most likely founded its cluster only because its data directory was missing. Such
+// ByMistake reports whether the node most likely created its cluster only because its data directory was missing. Such
 // a node must stop. Any other node only warns, so that a caller cannot stop an established cluster.
-func (f Founder) ByMistake() bool {
-	isNew := f.Starts == 1 && f.Uptime < NewFor
-	return !f.Joins && f.Generation == 1 && f.Workers <= 1 && (isNew || !f.HasData)
+func (n Node) ByMistake() bool {
+	isNew := n.Starts == 1 && n.Uptime < NewFor
+	return !n.Joins && n.Generation == 1 && n.Workers <= 1 && (isNew || !n.HasData)
 }
