@@ -3,7 +3,6 @@ package simtest
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,9 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/link"
 	"tiercel/cluster/model"
-	"tiercel/messages"
 )
 
 const (
@@ -77,151 +74,6 @@ func drawCombination(seed uint64) combination {
 	return c
 }
 
-// spaceSeed is a world in which a combination is played.
-type spaceSeed struct {
-	*spaceWorld
-	on      combination
-	fillers []string
-}
-
-// idleFile draws a path that no request is changing, or returns nil.
-func (s *spaceSeed) idleFile() *modelFile {
-	d := s.dirs[s.world.Rand().IntN(len(s.dirs))]
-	path := fmt.Sprint(d.prefix, s.world.Rand().IntN(pathsPerDir))
-	for s.model.file(path).unsure {
-		path += "+"
-	}
-	if f := s.model.file(path); f.changedAt != forever {
-		return f
-	}
-	return nil
-}
-
-// drawRequest returns a random request, or nil.
-func (s *spaceSeed) drawRequest() *fileRequest {
-	f, other, random := s.idleFile(), s.idleFile(), s.world.Rand()
-	if f == nil {
-		return nil
-	}
-	exists := f.current() != nil
-	pair := exists && other != nil && other != f
-	switch draw := random.IntN(16); {
-	case len(f.versions) > 4 && f.dir.keep == 0, draw == 13 && len(f.versions) > 1:
-		return s.purge(f.path)
-	case draw < 2 && exists:
-		return s.remove(f.path)
-	case draw < 4 && pair && s.on.moves:
-		return s.move(f.path, other.path)
-	case draw >= 4 && draw < 6 && pair && s.on.copies:
-		return s.copy(f.path, other.path)
-	case draw >= 6 && draw < 10 && len(f.versions) > 1 && s.on.rollbacks:
-		return s.rollBack(f.path, random.IntN(len(f.versions)-1))
-	case draw == 10 && s.on.multipart:
-		return s.multipart(f.path, 2+random.IntN(5), 100+random.IntN(2<<10))
-	case draw == 11 && s.on.filler != nil && s.on.filler.tier == model.TierRebuildable:
-		s.fillers = append(s.fillers, fmt.Sprint(s.on.filler.prefix, "filler-", len(s.model.files)))
-		return s.put(s.fillers[len(s.fillers)-1], fillerBytes)
-	case draw == 12 && s.on.filler != nil:
-		if r := s.removeFiller(random.IntN(len(s.fillers))); r != nil {
-			return r
-		}
-	}
-	if f.dir.prefix == linkedDir && s.link { // which sends it in pieces of pieceBytes
-		return s.put(f.path, 100+random.IntN(hugeBytes))
-	}
-	return s.put(f.path, 100+random.IntN(16<<10))
-}
-
-// removeFiller returns nil if the file cannot be deleted now.
-func (s *spaceSeed) removeFiller(i int) *fileRequest {
-	if f := s.model.file(s.fillers[i]); f.current() != nil && !f.unsure && f.changedAt != forever {
-		return s.remove(f.path)
-	}
-	return nil
-}
-
-// repeat starts work after each of a series of random pauses, and waits for its end, until the clients stop.
-func (s *spaceSeed) repeat(longestPause time.Duration, work func(then func(error))) {
-	s.world.At(s.a.duration(0, longestPause), func() {
-		if !s.stopped {
-			work(func(error) { s.repeat(longestPause, work) })
-		}
-	})
-}
-
-func (s *spaceSeed) startClients() {
-	for range spaceClients {
-		s.repeat(time.Second, func(then func(error)) {
-			if r := s.drawRequest(); r != nil {
-				s.submit(r, then)
-			} else {
-				then(nil)
-			}
-		})
-	}
-	onNode := func(on bool, longestPause time.Duration, f func(*siteNode) error) {
-		if on {
-			s.repeat(longestPause, func(then func(error)) { s.call(f, then) })
-		}
-	}
-	for range 2 {
-		onNode(s.on.slowReaders, 2*time.Second, func(n *siteNode) error {
-			if f := s.idleFile(); f != nil {
-				return s.readSlowly(n, f.path, 4, s.a.duration(0, 7*time.Second))
-			}
-			return nil
-		})
-	}
-	onNode(s.on.backups, 16*time.Second, s.backUp)
-	onNode(s.on.multipart, 20*time.Second, func(n *siteNode) error {
-		s.a.count("upload abandoned")
-		_, err := s.sendParts(n, s.model.file("/models/abandoned"), s.newPayload(8<<10), 4<<10)
-		return err
-	})
-}
-
-// spaceFaults leave every node with less than the 15 seconds of silence after which its readers lose their pins. Each
-// returns how long it lasts.
-var spaceFaults = []struct {
-	name string
-	do   func(*spaceSeed) time.Duration
-}{
-	{"node killed", func(s *spaceSeed) time.Duration { s.a.crash(s.a.anyHost(), s.on.powerLoss); return 0 }},
-	{"master killed", func(s *spaceSeed) time.Duration { s.a.crash(s.a.masterOrAny(), s.on.powerLoss); return 0 }},
-	{"killed in a disk operation", func(s *spaceSeed) time.Duration { s.a.crashWithin(s.on.powerLoss); return 0 }},
-	{"actor fails", func(s *spaceSeed) time.Duration { s.a.failActor(); return 0 }},
-	{"master paused", func(s *spaceSeed) time.Duration {
-		s.a.masterOrAny().node.Pause(s.a.duration(time.Second, 5*time.Second))
-		return 7 * time.Second
-	}},
-	{"master cut off", func(s *spaceSeed) time.Duration { s.a.cutOff(s.a.masterOrAny()); return 10 * time.Second }},
-	{"link cut", func(s *spaceSeed) time.Duration {
-		s.a.raise(&s.wan.cuts, s.a.duration(time.Second, 6*time.Second))
-		return 0
-	}},
-}
-
-func (s *spaceSeed) startFaults() {
-	s.repeat(12*time.Second, func(then func(error)) {
-		fault := spaceFaults[s.world.Rand().IntN(len(spaceFaults))]
-		s.a.troubled = true
-		s.a.count(fault.name)
-		s.world.At(fault.do(s), func() { then(nil) })
-	})
-}
-
-// upgradeNodes restarts one node after the other with the newest program.
-func (s *spaceSeed) upgradeNodes() {
-	s.run(s.a.duration(2*time.Second, 10*time.Second))
-	for _, h := range s.a.hosts {
-		s.older[h], s.a.troubled = false, true
-		s.a.crash(h, false)
-		s.until("the upgraded node serves", s.a.serving)
-	}
-	s.until("the cluster is upgraded", s.upgraded)
-	s.a.count("upgrade")
-}
-
 // setRules sets the lifecycle rules, whatever faults occur.
 func (w *spaceWorld) setRules() {
 	for _, d := range w.dirs {
@@ -272,83 +124,6 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 	}
 	s.settle()
 	return s.spaceWorld
-}
-
-// settle releases the backups that would not expire soon, and checks what must hold once the cluster is at rest.
-func (w *spaceWorld) settle() {
-	w.t.Helper()
-	if w.backupKeep > time.Minute {
-		w.eventually(time.Minute, func() string { return problemOf(w.a.try(w.releaseAll)) })
-	}
-	var files []*messages.ListedFile
-	w.eventually(3*time.Minute, func() string {
-		if err := w.a.try(func(n *siteNode) (err error) { files, err = w.audit(n); return err }); err != nil {
-			return err.Error()
-		}
-		if what := w.model.overdue(files); what != "" {
-			return what + "; volumes " + describeVolumes(w.a.newestCatalog())
-		}
-		return ""
-	})
-	if w.link {
-		w.checkLinked()
-	}
-	w.checkConvergence()
-	w.eventually(time.Minute, func() string {
-		return problemOf(w.a.try(func(n *siteNode) error {
-			files, err := w.audit(n)
-			if err != nil {
-				return err
-			}
-			return w.readAll(n, files)
-		}))
-	})
-	w.a.checkAgreement()
-	w.run(2 * time.Second) // the last rejections are judged
-	w.countEffects(files)
-}
-
-// checkLinked checks that the other cluster gets the current files of the linked directory, and no others.
-func (w *spaceWorld) checkLinked() {
-	w.t.Helper()
-	w.a.reach(link.StateInSync)
-	w.eventually(time.Minute, func() string {
-		var have [2][]string
-		for i, s := range w.sites() {
-			if err := s.try(func(n *siteNode) error {
-				files, err := n.list(linkedDir)
-				for _, f := range files {
-					have[i] = append(have[i], fmt.Sprintf("%s %08x", f.Path, f.Row.Crc32C))
-				}
-				if err != nil {
-					return err
-				}
-				return w.readAll(n, files)
-			}); err != nil {
-				return err.Error()
-			}
-		}
-		if !slices.Equal(have[0], have[1]) {
-			return fmt.Sprint("the linked clusters differ: ", have)
-		}
-		w.a.fired["linked file"] += len(have[1])
-		return ""
-	})
-}
-
-// countEffects counts what rules and compaction have done.
-func (w *spaceWorld) countEffects(files []*messages.ListedFile) {
-	w.a.countDropped()
-	totals, fired := w.a.newestCatalog().Expiry().Totals, w.a.fired
-	fired["file expired"] += int(totals.GetExpired().GetFiles())
-	fired["file evicted"] += int(totals.GetEvicted().GetFiles())
-	fired["version expired"] += int(totals.GetVersions().GetFiles())
-	fired["upload expired"] += int(totals.GetUploads())
-	for _, f := range files {
-		if v := w.model.file(f.Path).current(); v != nil && !f.Row.Old() && v.tier != model.Tier(f.Row.Tier) {
-			fired["file moved by a rule"]++
-		}
-	}
 }
 
 func (c combination) String() string {

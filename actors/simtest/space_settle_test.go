@@ -1,0 +1,88 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// settle releases the backups that would not expire soon, and checks what must hold once the cluster is at rest.
+func (w *spaceWorld) settle() {
+	w.t.Helper()
+	if w.backupKeep > time.Minute {
+		w.eventually(time.Minute, func() string { return problemOf(w.a.try(w.releaseAll)) })
+	}
+	var files []*messages.ListedFile
+	w.eventually(3*time.Minute, func() string {
+		if err := w.a.try(func(n *siteNode) (err error) { files, err = w.audit(n); return err }); err != nil {
+			return err.Error()
+		}
+		if what := w.model.overdue(files); what != "" {
+			return what + "; volumes " + describeVolumes(w.a.newestCatalog())
+		}
+		return ""
+	})
+	if w.link {
+		w.checkLinked()
+	}
+	w.checkConvergence()
+	w.eventually(time.Minute, func() string {
+		return problemOf(w.a.try(func(n *siteNode) error {
+			files, err := w.audit(n)
+			if err != nil {
+				return err
+			}
+			return w.readAll(n, files)
+		}))
+	})
+	w.a.checkAgreement()
+	w.run(2 * time.Second) // the last rejections are judged
+	w.countEffects(files)
+}
+
+// checkLinked checks that the other cluster gets the current files of the linked directory, and no others.
+func (w *spaceWorld) checkLinked() {
+	w.t.Helper()
+	w.a.reach(link.StateInSync)
+	w.eventually(time.Minute, func() string {
+		var have [2][]string
+		for i, s := range w.sites() {
+			if err := s.try(func(n *siteNode) error {
+				files, err := n.list(linkedDir)
+				for _, f := range files {
+					have[i] = append(have[i], fmt.Sprintf("%s %08x", f.Path, f.Row.Crc32C))
+				}
+				if err != nil {
+					return err
+				}
+				return w.readAll(n, files)
+			}); err != nil {
+				return err.Error()
+			}
+		}
+		if !slices.Equal(have[0], have[1]) {
+			return fmt.Sprint("the linked clusters differ: ", have)
+		}
+		w.a.fired["linked file"] += len(have[1])
+		return ""
+	})
+}
+
+// countEffects counts what rules and compaction have done.
+func (w *spaceWorld) countEffects(files []*messages.ListedFile) {
+	w.a.countDropped()
+	totals, fired := w.a.newestCatalog().Expiry().Totals, w.a.fired
+	fired["file expired"] += int(totals.GetExpired().GetFiles())
+	fired["file evicted"] += int(totals.GetEvicted().GetFiles())
+	fired["version expired"] += int(totals.GetVersions().GetFiles())
+	fired["upload expired"] += int(totals.GetUploads())
+	for _, f := range files {
+		if v := w.model.file(f.Path).current(); v != nil && !f.Row.Old() && v.tier != model.Tier(f.Row.Tier) {
+			fired["file moved by a rule"]++
+		}
+	}
+}
