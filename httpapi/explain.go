@@ -147,6 +147,7 @@ func (c *call) whereIs(
 	ctx context.Context, req explainRequest, cluster *messages.ClusterRow,
 ) (*api.CurrentPlace, error) {
 	stat, err := c.s.gw.Stat(ctx, req.tenant, req.path, true)
+	c.markIfUnchecked(stat)
 	if model.CodeOf(err) == model.CodeNotFound {
 		return nil, nil
 	}

@@ -259,7 +259,7 @@ func (g *fakeGateway) List(_ context.Context, req *messages.List) (*messages.Lis
 		}
 	}
 	sort.Strings(paths)
-	reply := &messages.ListReply{}
+	reply := &messages.ListReply{Unchecked: g.unchecked}
 	last := ""
 	for _, path := range paths {
 		item := path

@@ -50,12 +50,10 @@ type Gateway interface {
 	versioned
 	lifecycles
 	// Cluster returns the cluster row, the workers and what the licence allows; sealed
-	// volumes are left out.
+	// volumes are left out. The reply may be unchecked, so a handler that shows it must call askMaster.
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
 	// TierOf returns the tier that a table gives a path, and why. It needs no other node.
 	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
-	// License returns what the cluster's licence allows.
-	License(ctx context.Context) (*messages.LicenseInfo, error)
 	// InstallLicense installs a signed licence. With ifNewer it must have been issued after the current one; otherwise
 	// kept is true.
 	InstallLicense(ctx context.Context, text string, ifNewer bool) (info *messages.LicenseInfo, kept bool, err error)

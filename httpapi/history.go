@@ -23,6 +23,8 @@ func (c *call) showHistory() error {
 	if err != nil {
 		return err
 	}
+	ready, _ := c.s.gw.Ready() // without a master, the local copy gets no new points
+	c.setConsistencyHeader(!ready)
 	span, points := history.Day, kept.GetDay()
 	if name == "hour" {
 		span, points = history.Hour, kept.GetHour()

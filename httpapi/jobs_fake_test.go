@@ -169,7 +169,7 @@ func (g *fakeGateway) ExplainPlacement(
 }
 
 func (g *fakeGateway) Cluster(context.Context) (*messages.ClusterStatusReply, error) {
-	if err := g.note("cluster"); err != nil {
+	if err := g.note("cluster"); err != nil && !g.unchecked {
 		return nil, err
 	}
 	c := fakeCluster()
@@ -223,10 +223,6 @@ func (g *fakeGateway) ChangeSettings(
 	c.Settings = proto.CloneOf(s)
 	c.Settings.Version++
 	return &messages.ChangeClusterReply{Cluster: c}, nil
-}
-
-func (g *fakeGateway) License(context.Context) (*messages.LicenseInfo, error) {
-	return g.license, g.note("license")
 }
 
 func (g *fakeGateway) InstallLicense(_ context.Context, text string, _ bool) (*messages.LicenseInfo, bool, error) {

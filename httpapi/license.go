@@ -62,13 +62,15 @@ func timeOf(unixMs int64) *api.Timestamp {
 
 // showLicense answers GET /license.
 func (c *call) showLicense() error {
-	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
-	defer cancel()
-	info, err := c.s.gw.License(ctx)
+	status, err := askMaster(c, c.s.gw.Cluster)
 	if err != nil {
 		return err
 	}
-	return c.answerValue(wholeLicense(info))
+	if status.License == nil {
+		return model.Errorf(model.CodeUnavailable, "read the licence",
+			"this node does not know its cluster yet; try again")
+	}
+	return c.answerValue(wholeLicense(status.License))
 }
 
 // installLicense answers PUT /license: the signed text, as it is in its file; 200 with

@@ -44,7 +44,7 @@ func TestLicense_IsShownAndInstalled(t *testing.T) {
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, want, string(r.body))
 	assert.Equal(t, []string{
-		"license", "install TIERCEL LICENSE 1\nand so on\n",
+		"cluster", "install TIERCEL LICENSE 1\nand so on\n",
 	}, w.gw.asked, "the text goes on as it came")
 
 	e := wantError(t, w.do("PUT", storageURL+"/license", bodyOf("something else")), 400, "invalid_argument")

@@ -63,6 +63,7 @@ func (r linkRequest) appendConflicts(
 	ctx context.Context, out *api.LinkFileList, after string, limit int,
 ) (string, error) {
 	page, err := r.links.Conflicts(ctx, r.name, after, uint32(limit))
+	r.markIfUnchecked(page)
 	for _, f := range page.GetFiles() {
 		out.Files = append(out.Files, api.LinkFile{
 			Path: f.Path, State: "conflict", SizeBytes: int64(f.Row.GetSizeBytes()),

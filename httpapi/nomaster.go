@@ -20,7 +20,7 @@ const roleUnknown = "unknown"
 const masterTimeout = time.Second
 
 // askMaster sends a read-only request to the master. If there is no master, it fails quickly with no_master and the
-// reason.
+// reason. If the gateway falls back to the local catalog instead, askMaster marks the response as unchecked.
 func askMaster[R any](c *call, ask func(context.Context) (R, error)) (R, error) {
 	ready, why := c.s.gw.Ready()
 	timeout := c.s.cfg.RequestTimeout
@@ -38,7 +38,15 @@ func askMaster[R any](c *call, ask func(context.Context) (R, error)) (R, error) 
 		}
 		err = model.Errorf(model.CodeNoMaster, "ask the master", "%s", why)
 	}
+	c.markIfUnchecked(reply)
 	return reply, err
+}
+
+// markIfUnchecked marks the response if the reply comes from the local catalog. Clients reject such a response unless
+// they allow stale data.
+func (c *call) markIfUnchecked(reply any) {
+	r, ok := reply.(interface{ GetUnchecked() bool })
+	c.setConsistencyHeader(ok && r.GetUnchecked())
 }
 
 // lookUp is askMaster for an operator's request that changes nothing.

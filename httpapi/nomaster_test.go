@@ -128,3 +128,30 @@ func TestWithoutMaster_NothingIsChangedOnTheGroundOfOldSettings(t *testing.T) {
 	wantError(t, w.do("PUT", clusterURL+"/config", strings.NewReader(`{"compaction":{"dead_share":0.5}}`),
 		"If-Match: *"), 503, "no_master")
 }
+
+// A new GET route is covered automatically: it must fail, or mark its response.
+func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
+	exempt := map[string]string{
+		"/whoami":   "it uses only the node's token file",
+		"/versions": "it sets CheckedOnly", "/uploads": "it sets CheckedOnly", "/uploads/{id}": "it sets CheckedOnly",
+		"/lifecycle": "the gateway sets CheckedOnly", "/cluster/status": "its body has the state no_master",
+	}
+	arguments := strings.NewReplacer("{path:*}", "a", "workers/{id}", "workers/n-2", "{id}", "4",
+		"/explain", "/explain?path=/a")
+	for _, d := range storageRoutes() {
+		path, _, _ := strings.Cut(d.path, "?")
+		// Links are not read through the Gateway. Their reads set CheckedOnly.
+		if d.method != "GET" || exempt[path] != "" || strings.HasPrefix(path, "/cluster/links") {
+			continue
+		}
+		t.Run(path, func(t *testing.T) {
+			w := withoutMaster(t)
+			w.put("/a", []byte("one"))
+			w.gw.unchecked, w.gw.license = true, &messages.LicenseInfo{Level: "standard"}
+			if r := w.do("GET", storageURL+arguments.Replace(path), nil); r.status != 503 {
+				require.Equal(t, 200, r.status, "%s", r.body)
+				assert.Equal(t, "unchecked", r.header.Get("X-Storage-Consistency"))
+			}
+		})
+	}
+}

@@ -44,9 +44,7 @@ func spaceOf(report *messages.SpaceReport, withPaths bool) *api.StatusSpace {
 
 // listBackups answers GET /cluster/backups with the backups that have a pin.
 func (c *call) listBackups() error {
-	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
-	defer cancel()
-	reply, err := c.s.gw.Cluster(ctx)
+	reply, err := askMaster(c, c.s.gw.Cluster)
 	if err != nil {
 		return err
 	}

@@ -196,7 +196,6 @@ func (c *call) showConfig() error {
 		return model.Errorf(model.CodeNotFound, "read the configuration",
 			"this cluster was founded before there were settings; PUT all of them with If-Match: 0")
 	}
-	c.setConsistencyHeader(status.Unchecked)
 	return c.answerConfig(s, status.License)
 }
 

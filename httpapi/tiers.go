@@ -89,7 +89,6 @@ func (c *call) listTiers() error {
 		}
 		out.Tiers = append(out.Tiers, a)
 	}
-	c.setConsistencyHeader(status.Unchecked)
 	return c.answerValue(out)
 }
 

@@ -20,7 +20,7 @@ func (g *fakeGateway) Events(_ context.Context, q *messages.EventQuery) (*messag
 	return &messages.EventPage{Oldest: 1, Newest: uint64(q.Limit), Events: []*messages.EventRow{{
 		Id: q.GetAfter() + 1, AtUnixMs: 1000, Kind: messages.EventRow_MASTER_ELECTED, Worker: "n-2", Subject: "n-1",
 		Election: &messages.Election{Cause: messages.Election_SILENCE, LeaderlessMs: 1600},
-	}}}, false, nil
+	}}}, g.unchecked, nil
 }
 
 func (g *fakeGateway) History(context.Context) (*messages.HistoryPoints, error) {
