@@ -38,21 +38,27 @@ func (c *Catalog) evict(e entry, evict *messages.Evict) *messages.CommandResult 
 	return res
 }
 
-// relieves reports whether a file has bytes on workers that need space. If so, it subtracts them from their needs, and
-// marks the file's volumes as evicted from.
+// relieves reports whether a file has bytes on workers that need space. If so, it subtracts the bytes that its deletion
+// frees from their needs, and marks their volumes as evicted from.
 func (c *Catalog) relieves(e entry, row *messages.FileRow, needs map[string]uint64) (some bool) {
-	extents := c.Extents(row)
-	for _, x := range extents {
+	var freed []*messages.Extent
+	for _, x := range c.Extents(row) {
+		bytes := x.RecordBytes
+		if c.since(6) && c.shared(row, x) {
+			bytes = 0
+		} else {
+			freed = append(freed, x)
+		}
 		for _, m := range c.volumes[x.Volume].row.Members {
 			need, short := needs[m.Node]
-			if some = some || short; need > x.RecordBytes {
-				needs[m.Node] -= x.RecordBytes
+			if some = some || short; need > bytes {
+				needs[m.Node] -= bytes
 			} else {
 				delete(needs, m.Node)
 			}
 		}
 	}
-	for _, x := range extents {
+	for _, x := range freed {
 		if v := c.volumes[x.Volume]; some {
 			v.row.EvictedAt = e.index
 			c.changed(v)
@@ -61,8 +67,19 @@ func (c *Catalog) relieves(e entry, row *messages.FileRow, needs map[string]uint
 	return some
 }
 
+// shared reports whether an extent of a file also belongs to another row.
+func (c *Catalog) shared(row *messages.FileRow, x *messages.Extent) bool {
+	if row.Manifest != 0 && c.sharers(row.Manifest) > 0 {
+		return true
+	}
+	prefix := recordAt(x).key("")
+	first, _ := c.seek(prefix)
+	second, _ := c.seek(first + "\x00")
+	return strings.HasPrefix(second, prefix)
+}
+
 // maxCopiesChecked limits how many references to one record keptByCopies reads.
-const maxCopiesChecked = 4
+const maxCopiesChecked = 16
 
 // keptByCopies reports whether evicting a file would free nothing, because each of its records also belongs to a file
 // that may not be evicted. A manifest does not name the files that share it, so the result is false for a large file.

@@ -197,6 +197,19 @@ func TestEvict_SparesAFileWhoseBytesAnotherFileKeeps(t *testing.T) {
 	assert.ElementsMatch(t, []string{"/kept=10", "/c/copy=10"}, r.versions(), "an eviction freed nothing")
 }
 
+func TestEvict_OfASharedLargeFileLeavesTheBackupItsVolume(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/c/", Evict: true}))
+	upload := r.mustDo(r.inSession(stage(0, 0, r.extents(3, 10, 10, 10, 10, 10, 10)))).Id
+	f := file("/kept", 60)
+	f.Tier = 3
+	r.mustDo(r.inSession(commitUpload(f, upload, 6)))
+	r.mustDo(r.copyOf("/kept", "/c/copy"))
+	r.pass(time.Second)
+	assert.EqualValues(t, 1, r.mustDo(evict(1<<40)).Id)
+	assert.Zero(t, r.volume(3).EvictedAt)
+}
+
 func TestEvict_SparesOtherTiersHoweverGreatTheNeed(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/", Evict: true}))
