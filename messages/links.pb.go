@@ -210,8 +210,12 @@ type LinkRow struct {
 	VerifiedOrigin      uint64                 `protobuf:"fixed64,10,opt,name=verified_origin,json=verifiedOrigin,proto3" json:"verified_origin,omitempty"`                   // the newest master of this cluster under which a walk has ended
 	ReceivedUntilUnixMs int64                  `protobuf:"varint,11,opt,name=received_until_unix_ms,json=receivedUntilUnixMs,proto3" json:"received_until_unix_ms,omitempty"` // the peer's sent_until in the last report under that master
 	DeletionsAfter      uint64                 `protobuf:"varint,12,opt,name=deletions_after,json=deletionsAfter,proto3" json:"deletions_after,omitempty"`                    // no deletion is sent before the files written up to this change have arrived
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	LatestUnixMs        int64                  `protobuf:"varint,13,opt,name=latest_unix_ms,json=latestUnixMs,proto3" json:"latest_unix_ms,omitempty"`                        // the highest reading of the master's clock while paths were pending
+	// Pending paths whose first_change is below misdated_before have dates from before a step back of that clock.
+	MisdatedBefore uint64 `protobuf:"varint,14,opt,name=misdated_before,json=misdatedBefore,proto3" json:"misdated_before,omitempty"`
+	MisdatedFiles  uint64 `protobuf:"varint,15,opt,name=misdated_files,json=misdatedFiles,proto3" json:"misdated_files,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LinkRow) Reset() {
@@ -324,6 +328,27 @@ func (x *LinkRow) GetReceivedUntilUnixMs() int64 {
 func (x *LinkRow) GetDeletionsAfter() uint64 {
 	if x != nil {
 		return x.DeletionsAfter
+	}
+	return 0
+}
+
+func (x *LinkRow) GetLatestUnixMs() int64 {
+	if x != nil {
+		return x.LatestUnixMs
+	}
+	return 0
+}
+
+func (x *LinkRow) GetMisdatedBefore() uint64 {
+	if x != nil {
+		return x.MisdatedBefore
+	}
+	return 0
+}
+
+func (x *LinkRow) GetMisdatedFiles() uint64 {
+	if x != nil {
+		return x.MisdatedFiles
 	}
 	return 0
 }
@@ -900,7 +925,7 @@ type LinkSite struct {
 	Generation      uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Origin          uint64                 `protobuf:"fixed64,3,opt,name=origin,proto3" json:"origin,omitempty"`
 	NowUnixMs       int64                  `protobuf:"varint,4,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`
-	SentUntilUnixMs int64                  `protobuf:"varint,5,opt,name=sent_until_unix_ms,json=sentUntilUnixMs,proto3" json:"sent_until_unix_ms,omitempty"` // no older change is pending; 0 while paths found by a walk are pending
+	SentUntilUnixMs int64                  `protobuf:"varint,5,opt,name=sent_until_unix_ms,json=sentUntilUnixMs,proto3" json:"sent_until_unix_ms,omitempty"` // no older change is pending; 0 while misdated paths or a walk's are pending
 	Queues          []*LinkBacklog         `protobuf:"bytes,6,rep,name=queues,proto3" json:"queues,omitempty"`
 	Changes         uint64                 `protobuf:"varint,7,opt,name=changes,proto3" json:"changes,omitempty"`
 	Conflicts       uint64                 `protobuf:"varint,8,opt,name=conflicts,proto3" json:"conflicts,omitempty"` // losing versions that it keeps, counted up to 10,000; only in a query of STATE
@@ -2111,6 +2136,8 @@ type LinkPiece struct {
 	Crc32C        uint32                 `protobuf:"fixed32,6,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Reuse         bool                   `protobuf:"varint,7,opt,name=reuse,proto3" json:"reuse,omitempty"` // no body: the receiver reads its own file
 	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	Open          bool                   `protobuf:"varint,9,opt,name=open,proto3" json:"open,omitempty"`          // of a part: no body; pin the file that is current, and answer with its entry
+	Replaced      bool                   `protobuf:"varint,10,opt,name=replaced,proto3" json:"replaced,omitempty"` // with an error: the file was replaced, and only a node that has pinned it can read it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2199,6 +2226,20 @@ func (x *LinkPiece) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *LinkPiece) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
+}
+
+func (x *LinkPiece) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
 }
 
 // LinkStatus is a link as operators see it from one cluster.
@@ -2347,7 +2388,7 @@ var File_messages_links_proto protoreflect.FileDescriptor
 const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/links.proto\x12\n" +
-	"tiercel.v1\x1a\x13messages/rows.proto\"\xd9\x03\n" +
+	"tiercel.v1\x1a\x13messages/rows.proto\"\xcf\x04\n" +
 	"\aLinkRow\x12+\n" +
 	"\x05scope\x18\x01 \x01(\v2\x15.tiercel.v1.LinkScopeR\x05scope\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.tiercel.v1.LinkTermsR\x05terms\x12\x12\n" +
@@ -2361,7 +2402,10 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x0fverified_origin\x18\n" +
 	" \x01(\x06R\x0everifiedOrigin\x123\n" +
 	"\x16received_until_unix_ms\x18\v \x01(\x03R\x13receivedUntilUnixMs\x12'\n" +
-	"\x0fdeletions_after\x18\f \x01(\x04R\x0edeletionsAfter\"\x96\x01\n" +
+	"\x0fdeletions_after\x18\f \x01(\x04R\x0edeletionsAfter\x12$\n" +
+	"\x0elatest_unix_ms\x18\r \x01(\x03R\flatestUnixMs\x12'\n" +
+	"\x0fmisdated_before\x18\x0e \x01(\x04R\x0emisdatedBefore\x12%\n" +
+	"\x0emisdated_files\x18\x0f \x01(\x04R\rmisdatedFiles\"\x96\x01\n" +
 	"\tLinkScope\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -2517,7 +2561,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\";\n" +
 	"\n" +
 	"LinkPieces\x12-\n" +
-	"\x06pieces\x18\x01 \x03(\v2\x15.tiercel.v1.LinkPieceR\x06pieces\"\xd4\x01\n" +
+	"\x06pieces\x18\x01 \x03(\v2\x15.tiercel.v1.LinkPieceR\x06pieces\"\x84\x02\n" +
 	"\tLinkPiece\x12+\n" +
 	"\x05entry\x18\x01 \x01(\v2\x15.tiercel.v1.LinkEntryR\x05entry\x12\x12\n" +
 	"\x04part\x18\x02 \x01(\bR\x04part\x12\x16\n" +
@@ -2526,7 +2570,10 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x04body\x18\x05 \x01(\fR\x04body\x12\x16\n" +
 	"\x06crc32c\x18\x06 \x01(\aR\x06crc32c\x12\x14\n" +
 	"\x05reuse\x18\a \x01(\bR\x05reuse\x12\x14\n" +
-	"\x05error\x18\b \x01(\tR\x05error\"\xb6\x03\n" +
+	"\x05error\x18\b \x01(\tR\x05error\x12\x12\n" +
+	"\x04open\x18\t \x01(\bR\x04open\x12\x1a\n" +
+	"\breplaced\x18\n" +
+	" \x01(\bR\breplaced\"\xb6\x03\n" +
 	"\n" +
 	"LinkStatus\x12'\n" +
 	"\x04link\x18\x01 \x01(\v2\x13.tiercel.v1.LinkRowR\x04link\x12\x14\n" +

@@ -43,8 +43,10 @@ func (s *Service) read(
 	pieces = slices.Clone(pieces)
 	for n, i := range at {
 		p, now := pieces[i], page.Entries[n]
-		p = &messages.LinkPiece{Entry: p.Entry, Part: p.Part, Offset: p.Offset, Length: p.Length}
-		if !reuse && !p.Part && now.Row != nil && now.Stamp != nil { // send the newest, or a busy file never arrives
+		p = &messages.LinkPiece{
+			Entry: p.Entry, Part: p.Part, Offset: p.Offset, Length: p.Length, Open: p.Open && !reuse,
+		}
+		if !reuse && (!p.Part || p.Open) && now.Row != nil && now.Stamp != nil { // or a busy file never arrives
 			p.Entry, p.Offset, p.Length = link.Portable(now), 0, now.Row.SizeBytes
 		}
 		if err := r.fill(ctx, p, now.Row); err != nil {
@@ -66,9 +68,13 @@ type reading struct {
 // fill reads the content of a piece. row is the present file at its path, or nil.
 func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages.FileRow) (err error) {
 	if p.Part {
-		if row, err = r.open(ctx, p, row); err != nil {
+		if p.Open {
+			p.Length = 0
+		}
+		if row, err = r.open(ctx, p, row); err != nil || p.Open && row != nil {
 			return err
 		}
+		p.Replaced = row == nil
 	}
 	if !link.HasContent(row, p.Entry) || p.Length > r.room {
 		return conflict("it has changed while it was sent")
@@ -162,6 +168,11 @@ func (o *openFiles) replace(ctx context.Context, row *messages.FileRow, next *op
 	if closed != nil {
 		closed.pin.Release(ctx, 0)
 	}
+}
+
+// close releases the pin on the content of an entry, if this node has one.
+func (o *openFiles) close(ctx context.Context, entry *messages.LinkEntry) {
+	o.replace(ctx, &messages.FileRow{LinkStamp: entry.Stamp}, nil)
 }
 
 // store writes pieces into this cluster, each as durably as its tier says, and returns the error of each.

@@ -1,14 +1,12 @@
 package links
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/link"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -80,6 +78,8 @@ type transfer struct {
 	entry *messages.LinkEntry
 	reuse bool
 	ack   *messages.LinkAck
+
+	misses atomic.Int64 // fetches of its parts that have failed in a row, because the node had not pinned it
 }
 
 // done records the outcome. A file with a problem is held, and does not stop the others.
@@ -100,8 +100,8 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	for i, entry := range page.Entries {
 		verdict, size := messages.LinkVerdict(verdicts[i]), entry.Row.GetSizeBytes()
 		t := &transfer{
-			entry, verdict == messages.LinkVerdict_LINK_REUSE,
-			&messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change},
+			entry: entry, reuse: verdict == messages.LinkVerdict_LINK_REUSE,
+			ack: &messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change},
 		}
 		switch t.ack.Queue = l.queueFor(size); {
 		case verdict == messages.LinkVerdict_LINK_DONE:
@@ -189,7 +189,7 @@ func (l *lane) sendWhole(ctx context.Context, files []*transfer) error {
 		for i, t := range groups[g] {
 			pieces[i] = &messages.LinkPiece{Entry: t.entry, Length: t.entry.Row.GetSizeBytes(), Reuse: t.reuse}
 		}
-		outcomes, err := l.carry(ctx, pieces)
+		outcomes, err := l.carry(ctx, pieces, nil)
 		for i, outcome := range outcomes {
 			groups[g][i].done(outcome.Error)
 		}
@@ -197,12 +197,19 @@ func (l *lane) sendWhole(ctx context.Context, files []*transfer) error {
 	})
 }
 
-// carry moves pieces from one cluster to the other within the bandwidth limit, and returns the outcome of each.
-func (l *lane) carry(ctx context.Context, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {
-	paid := contentBytes(pieces)
+// carry moves pieces from one cluster to the other within the bandwidth limit, and returns the outcome of each. It
+// repeats the fetch for as long as again, which may be nil, says so of the first piece.
+func (l *lane) carry(
+	ctx context.Context, wanted []*messages.LinkPiece, again func(*messages.LinkPiece) bool,
+) ([]*messages.LinkPiece, error) {
+	paid := contentBytes(wanted)
 	l.pay(ctx, paid)
 	began := l.cfg.Env.Now()
-	pieces, err := l.from.fetch(ctx, pieces)
+	pieces, err := l.from.fetch(ctx, wanted)
+	for err == nil && again != nil && again(pieces[0]) {
+		began = l.cfg.Env.Now()
+		pieces, err = l.from.fetch(ctx, wanted)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -223,56 +230,4 @@ func contentBytes(pieces []*messages.LinkPiece) (bytes uint64) {
 		}
 	}
 	return bytes
-}
-
-// sendInParts sends a large file from where an earlier try has stopped. It returns an error only if a cluster does not
-// answer.
-func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
-	key := l.to.cluster + t.entry.Path
-	if _, busy := l.sending.LoadOrStore(key, true); busy { // another lane sends an older version; this one stays queued
-		l.cfg.Env.Sleep(ctx, retryEvery)
-		return nil
-	}
-	defer l.sending.Delete(key)
-	switch err := l.sendParts(ctx, t); {
-	case err == nil:
-		t.done("")
-	case ctx.Err() != nil || model.CodeOf(err) == model.CodeUnavailable || model.CodeOf(err) == model.CodeNoMaster:
-		return err
-	default:
-		t.done(cmp.Or(reason(err), "it was refused"))
-	}
-	return nil
-}
-
-func (l *lane) sendParts(ctx context.Context, t *transfer) error {
-	begun, err := l.to.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Begin{Begin: t.entry}})
-	if err != nil {
-		return err
-	}
-	size := t.entry.Row.SizeBytes
-	var taken atomic.Uint64 // bytes claimed beyond begun.Offset
-	err = l.each(ctx, window, window, func(ctx context.Context, _ int) error {
-		for {
-			piece := max(l.stride.Load(), size/maxParts+1)
-			offset := min(size, begun.Offset) + taken.Add(piece) - piece
-			if offset >= size {
-				return nil
-			}
-			outcomes, err := l.carry(ctx,
-				[]*messages.LinkPiece{
-					{Entry: t.entry, Part: true, Offset: offset, Length: min(piece, size-offset), Reuse: t.reuse},
-				})
-			if err != nil {
-				return err
-			}
-			if outcomes[0].Error != "" {
-				return conflict("%s", outcomes[0].Error)
-			}
-		}
-	})
-	if err == nil {
-		_, err = l.to.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: t.entry}})
-	}
-	return err
 }

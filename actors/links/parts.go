@@ -54,18 +54,24 @@ func (s *Service) storedParts(
 	return chain, others, end, err
 }
 
-// checkLinked returns an error unless the link exists and covers the path. The catalog cannot check that when parts are
-// written or removed: to it they are ordinary files.
-func (s *Service) checkLinked(ctx context.Context, ref *messages.LinkRef, file string) error {
+// linked returns the state of a path, or an error unless the link exists and covers it. The catalog cannot check that
+// when parts are written or removed: to it they are ordinary files.
+func (s *Service) linked(ctx context.Context, ref *messages.LinkRef, file string) (*messages.LinkEntry, error) {
 	query := &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{file}}
-	_, err := s.cfg.Cluster.ReadLink(ctx, ref, query, false)
-	return err
+	page, err := s.cfg.Cluster.ReadLink(ctx, ref, query, false)
+	if err != nil {
+		return nil, err
+	}
+	return page.Entries[0], nil
 }
 
 // begin opens the upload of a file, or finds it again, and returns the offset at which it continues.
 func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) (uint64, error) {
-	if err := s.checkLinked(ctx, ref, entry.Path); err != nil {
+	switch local, err := s.linked(ctx, ref, entry.Path); {
+	case err != nil:
 		return 0, err
+	case !link.Replaces(entry.Stamp, local):
+		return 0, conflict("the receiving cluster has this change or a newer one by now")
 	}
 	u := newUpload(ref, entry)
 	_, others, end, err := s.storedParts(ctx, u)
@@ -85,7 +91,7 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 
 // finish composes the file from its parts, without copying them.
 func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) error {
-	if err := s.checkLinked(ctx, ref, entry.Path); err != nil {
+	if _, err := s.linked(ctx, ref, entry.Path); err != nil {
 		return err
 	}
 	u := newUpload(ref, entry)

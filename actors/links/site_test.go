@@ -33,12 +33,14 @@ func (c *oneLink) ReadLink(
 	if ref.Id != served.Scope.Id {
 		return nil, model.Errorf(model.CodeNotFound, "link", "no such link")
 	}
+	page := &messages.LinkPage{Link: served}
 	for _, path := range q.GetPaths() {
+		page.Entries = append(page.Entries, &messages.LinkEntry{Path: path})
 		if !link.Covers(served.Scope, ref.Tenant, path) {
 			return nil, invalid("outside of the link")
 		}
 	}
-	return &messages.LinkPage{Link: served}, nil
+	return page, nil
 }
 
 func (c *oneLink) ChangeLink(_ context.Context, change *messages.ChangeLink) (*messages.CommandResult, error) {

@@ -22,6 +22,9 @@ func (c *Catalog) dispatchLinked(e entry) *messages.CommandResult {
 	if len(c.links) == 0 {
 		return c.dispatch(e)
 	}
+	if c.since(5) && c.orphanPart(file) {
+		return refuse("link_upload_ended")
+	}
 	var before []*messages.LinkEntry
 	tenant, paths := c.pathsOf(e.cmd, file)
 	for _, path := range paths {
@@ -117,6 +120,8 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 	} else if move != nil {
 		source := c.pendingAt(l, move.From)
 		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), move.From), append(unsent, source)
+	} else if c.since(5) && link.KeepsQueue(unsent[0]) {
+		p.Queue = unsent[0].Queue
 	}
 	for _, earlier := range unsent { // or a file that changes all the time would hide its lag
 		if earlier != nil {
@@ -187,6 +192,11 @@ func (c *Catalog) enqueue(l *linkEnd, path string, p *messages.LinkPending) {
 	c.set(l.queueKey(p), path)
 	l.row.Queues[p.Queue].Files++
 	l.row.Queues[p.Queue].Bytes += p.Bytes
+	if l.misdated(p) {
+		l.row.MisdatedFiles++
+	} else if c.since(5) {
+		l.row.LatestUnixMs = max(l.row.LatestUnixMs, p.SinceUnixMs)
+	}
 	c.touch(l)
 }
 
@@ -199,6 +209,9 @@ func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
 		c.schedule(fileKey(l.row.Scope.Tenant, path))
 		l.row.Queues[p.Queue].Files--
 		l.row.Queues[p.Queue].Bytes -= p.Bytes
+		if l.misdated(p) {
+			l.row.MisdatedFiles--
+		}
 		c.touch(l)
 	}
 	return p
@@ -253,7 +266,12 @@ func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messa
 		case p == nil, ack.Sent && p.Change == ack.Change:
 			continue
 		case ack.Sent:
-			p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs)
+			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
+				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
+			}
+			if c.since(5) && link.ForLargeFiles(p.Queue) { // its new version may be small
+				p.Queue = messages.LinkQueue_LINK_FRESH
+			}
 			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))
 		case p.Change == ack.Change || ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0:
 			p.Queue, p.Reason = ack.Queue, ack.Reason

@@ -48,6 +48,9 @@ func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int
 			return false
 		})
 	}
+	if l.datesInDoubt(now) {
+		site.SentUntilUnixMs = 0
+	}
 	switch q.GetOf() {
 	case messages.LinkQuery_QUEUE:
 		c.readQueue(l, q, page)

@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"strings"
+
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/link"
@@ -191,6 +193,12 @@ func (c *Catalog) arriving(l *linkEnd, path string) []*messages.ListedFile {
 	}
 	parts, _, _ := c.List(tenant, model.PartsDir+id+"/", "", "", model.MaxListLimit)
 	return append(parts, &messages.ListedFile{Path: model.UploadsDir + id, Row: record})
+}
+
+// orphanPart reports whether a write, which may be nil, stores a part for a link's upload that has ended.
+func (c *Catalog) orphanPart(file *messages.FileAttributes) bool {
+	return strings.HasPrefix(file.GetPath(), model.PartsDir+link.UploadPrefix) &&
+		!c.exists(fileKey(file.Tenant, recordOf(file.Path)))
 }
 
 func (c *Catalog) dropFiles(l *linkEnd, files []*messages.ListedFile) {

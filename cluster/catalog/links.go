@@ -99,6 +99,9 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 		}
 		if l.row.VerifiedOrigin == c.linkOrigin() {
 			l.row.ReceivedUntilUnixMs = l.row.Report.Peer.GetSentUntilUnixMs()
+			if c.since(5) {
+				l.row.ReceivedUntilUnixMs = link.ReceivedUntil(l.row.Report)
+			}
 		}
 	case *messages.ChangeLink_Offer:
 		return c.applyOffer(e, l, k.Offer.GetEntries())
@@ -223,6 +226,7 @@ func (a *audit) links() {
 	c := a.c
 	for _, l := range c.links {
 		want, queued := proto.CloneOf(l.row), 0
+		want.MisdatedFiles = 0
 		for _, q := range want.Queues {
 			q.Reset()
 		}
@@ -233,6 +237,9 @@ func (a *audit) links() {
 			p := c.pendingAt(l, path)
 			want.Queues[p.Queue].Files++
 			want.Queues[p.Queue].Bytes += p.Bytes
+			if l.misdated(p) {
+				want.MisdatedFiles++
+			}
 			if named, _ := c.ix.Get(l.queueKey(p)); named != path || c.linkEntry(l, path).Stamp == nil {
 				a.problem("the pending path %q of link %s is in no queue, or has no stamp", path, l.row.Scope.Name)
 			}

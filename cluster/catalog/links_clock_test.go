@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tiercel/cluster/link"
 	"tiercel/messages"
 )
 
@@ -83,4 +84,41 @@ func TestLink_KeepsATombstoneWhileItLiesInTheFuture(t *testing.T) {
 	a.mustDo(dated(now, a.put("/m/f", 20)))
 	ship(a, b)
 	assert.Equal(t, []string{"/m/f=20"}, b.filesAndConflicts())
+}
+
+func TestLink_ClaimsNothingWhileChangesFromBeforeAStepBackArePending(t *testing.T) {
+	a, b, now := linkedAtVersions(t, 5, 5)
+	minutes := func(n int64) int64 { return now + n*time.Minute.Milliseconds() }
+	sentUntil := func(at int64) int64 { return a.fresh(at).Site.SentUntilUnixMs }
+	a.mustDo(dated(minutes(5), a.put("/m/f", 10))) // the clock is 5 minutes ahead
+	assert.Zero(t, sentUntil(minutes(1)), "the log does not have the corrected time yet")
+	a.mustDo(dated(minutes(15), expire(time.Second)))
+	early := a.fresh(minutes(15))
+	a.mustDo(dated(minutes(10), expire(time.Second)))
+	assert.Zero(t, sentUntil(minutes(20)), "the true time has passed the wrong date")
+
+	a.mustDo(dated(minutes(11), a.put("/m/f", 20)))
+	deliver(early, a, b)
+	assert.Zero(t, sentUntil(minutes(20)), "the acknowledgement has a wrong date, too")
+	page := a.fresh(minutes(12))
+	a.mustDo(dated(minutes(13), a.put("/m/f", 30)))
+	deliver(page, a, b)
+	assert.Equal(t, minutes(12), sentUntil(minutes(13)), "a busy file must not keep the wrong date")
+}
+
+func TestLink_ATargetClaimsNoMoreThanItsOwnClockShowedAtTheReport(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	now := (56 * year).Milliseconds()
+	report := func(at int64, source *messages.LinkPage, walk *messages.LinkWalk) int64 {
+		b.mustDo(dated(at, changeLink(&messages.ChangeLink{
+			Kind: &messages.ChangeLink_Report{Report: &messages.LinkReport{Peer: source.Site, Walk: walk}},
+		})))
+		return link.Status(b.fresh(at+9000).Link, b.fresh(at+9000).Site).CompleteUntilUnixMs
+	}
+	ahead := a.fresh(now + year.Milliseconds())
+	walk := link.NextWalk(nil, ahead.Link.Terms, ahead.Site, b.fresh(now).Site)
+	walk.EndedUnixMs = now
+	assert.Equal(t, now, report(now, ahead, walk))
+	b.mustDo(masterStarted("n-1", 2))
+	assert.Equal(t, now, report(now+5000, a.fresh(now+5000), walk), "its disk may have been put back")
 }

@@ -122,3 +122,22 @@ func TestLink_IsClosedToOtherTenantsAndIds(t *testing.T) {
 	scope.Id, scope.Tenant = 8, "x"
 	b.refuses(model.CodeConflict, createLink(scope, "a"))
 }
+
+func TestLink_ABusyLargeFileStaysInItsQueueUntilAVersionHasArrived(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(a.put("/m/f", 10))
+	for _, stays := range []int{0, 1} {
+		ack := &messages.LinkAck{
+			Path: "/m/f", Change: a.fresh(0).Entries[0].Pending.Change, Queue: messages.LinkQueue_LINK_HUGE,
+		}
+		a.mustDo(changeLink(&messages.ChangeLink{
+			Kind: &messages.ChangeLink_Ack{Ack: &messages.LinkAcks{Acks: []*messages.LinkAck{ack}}},
+		}))
+		a.mustDo(a.put("/m/f", 20))
+		assert.Len(t, a.queued(messages.LinkQueue_LINK_HUGE, 0).Entries, stays, "only the first overwrite moves it")
+	}
+	page := a.queued(messages.LinkQueue_LINK_HUGE, 0)
+	a.mustDo(a.put("/m/f", 10))
+	deliver(page, a, b)
+	assert.Len(t, a.fresh(0).Entries, 1, "its size must be judged again")
+}

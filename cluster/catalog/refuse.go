@@ -54,6 +54,8 @@ var refusals = map[reason]refusal{
 		"{prefix} still has old versions; suspend versioning, and let them expire or delete them first"},
 	"no_link": {model.CodeNotFound,
 		"this cluster has no such link; 'tiercel link ls' lists its links"},
+	"link_upload_ended": {model.CodeConflict,
+		"the link's upload of this file has ended, so it takes no more parts; the link sends the current version"},
 	"link_exists": {model.CodeConflict,
 		"there is a link named {link} already; choose another name, or remove it first"},
 	"link_overlaps": {model.CodeConflict,

@@ -47,13 +47,17 @@ func (c *Catalog) nextStamp(e entry, tenant string) uint64 {
 	return clock.NewestStamp
 }
 
-// noteClock records the master's time for all tenants with versioning, so that spans also cover idle periods.
+// noteClock records the master's time for all tenants with versioning, so that spans also cover idle periods,
+// and for all links.
 func (c *Catalog) noteClock(e entry) {
 	if !c.since(5) || e.cmd.GetExpire() == nil && e.cmd.GetMasterStarted() == nil || e.cmd.ProposedUnixMs == 0 {
 		return
 	}
 	for _, tenant := range slices.Sorted(maps.Keys(c.rules)) {
 		c.readClock(e, tenant, c.tenantOf(tenant).row.VersionClock)
+	}
+	for _, l := range c.links {
+		c.noteLinkClock(l, e.cmd.ProposedUnixMs)
 	}
 }
 

@@ -55,7 +55,7 @@ func TestStatus_SaysInSyncOnlyWhenNothingCanBeMissing(t *testing.T) {
 		"it has a new master":    {func(r row, _ site) { r.Report.Peer.Origin++ }, StateComparing, 0, 100_000},
 		"a target hears nothing": {func(r row, _ site) {
 			r.Terms.Role.Source, r.Report.AtUnixMs = "b", 40_000
-		}, StateDisconnected, 60_000, 9e9},
+		}, StateDisconnected, 60_000, 40_000},
 		"the old source still owes a file": {func(r row, _ site) {
 			r.Report.Peer.Queues[1].Files, r.Report.Peer.NowUnixMs, r.Report.Peer.SentUntilUnixMs = 1, 100_000, 70_000
 		}, StateSyncing, 30_000, 70_000},

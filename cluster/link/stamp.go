@@ -68,6 +68,9 @@ func InFuture(s *messages.LinkStamp, unixMs int64) bool {
 	return s.GetTimeUs() > Micros(unixMs)+maxSkewMs*1000
 }
 
+// SteppedBack reports whether a clock is further behind an earlier reading than the clocks of masters normally differ.
+func SteppedBack(earlierUnixMs, unixMs int64) bool { return earlierUnixMs > unixMs+maxSkewMs }
+
 // Micros returns the time of a stamp for a wall clock, which may show anything.
 func Micros(unixMs int64) uint64 { return uint64(min(max(unixMs, 1), 1<<50)) * 1000 }
 
@@ -115,6 +118,17 @@ func SameVersion(local *messages.FileRow, stamp *messages.LinkStamp, modifiedUni
 func Overtaken(p *messages.LinkPending, unixMs int64) bool {
 	return p != nil && p.Queue <= messages.LinkQueue_LINK_HUGE &&
 		(p.Queue != messages.LinkQueue_LINK_FRESH || p.Bytes > 1<<20 || unixMs-p.SinceUnixMs > 2000)
+}
+
+// ForLargeFiles reports whether a queue takes the large files of the fresh queue.
+func ForLargeFiles(queue messages.LinkQueue) bool {
+	return queue == messages.LinkQueue_LINK_LARGE || queue == messages.LinkQueue_LINK_HUGE
+}
+
+// KeepsQueue reports whether a write leaves a path in its queue. p is its pending row, or nil. A large file returns to
+// the fresh queue only at its first overwrite, or a busy file would always be gone before its lane reads the queue.
+func KeepsQueue(p *messages.LinkPending) bool {
+	return ForLargeFiles(p.GetQueue()) && p.FirstChange != p.Change
 }
 
 func sameChecksum(a, b *messages.FileRow) bool {

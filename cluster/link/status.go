@@ -53,6 +53,16 @@ func Queued(site *messages.LinkSite, queue messages.LinkQueue) *messages.LinkBac
 	return site.Queues[queue]
 }
 
+// ReceivedUntil returns the time before which all changes of the peer had arrived at a report, or 0. If the peer's
+// clock was far ahead of this cluster's, either may be wrong, so it returns the time by the clock that is behind.
+func ReceivedUntil(report *messages.LinkReport) int64 {
+	until, now := report.Peer.GetSentUntilUnixMs(), report.Peer.GetNowUnixMs()
+	if SteppedBack(now, report.AtUnixMs) {
+		return max(0, until-(now-report.AtUnixMs))
+	}
+	return until
+}
+
 // Status describes a link from a cluster's own end and from the report in its row. Each duration is measured on one
 // clock, so the clocks of the clusters need not agree.
 func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus {
@@ -73,7 +83,7 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 		incoming += age
 	}
 	lag := max(outgoing, incoming)
-	s.CompleteUntilUnixMs = min(own.SentUntilUnixMs, peer.GetSentUntilUnixMs())
+	s.CompleteUntilUnixMs = min(own.SentUntilUnixMs, ReceivedUntil(row.Report))
 	// The direction from a target counts only while that may have changes from the time when it was the source.
 	role := row.Terms.Role
 	settled := !role.Promoted || walk.GetEpoch() == role.Epoch && walk.GetEndedUnixMs() != 0
@@ -85,7 +95,7 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 		}
 	default:
 		if s.Role = RoleTarget; Backlog(own).Files == 0 {
-			s.CompleteUntilUnixMs, lag = peer.GetSentUntilUnixMs(), incoming
+			s.CompleteUntilUnixMs, lag = ReceivedUntil(row.Report), incoming
 		}
 	}
 	for _, site := range []*messages.LinkSite{own, peer} {
