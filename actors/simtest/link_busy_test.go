@@ -66,6 +66,7 @@ func TestLink_AfterAChangeOfMasterTheCurrentVersionArrivesAndNoPartsRemain(t *te
 			p := linkParams{seed: 17, nodes: [2]int{3, 3}, limit: 8 * pieceBytes}
 			t.Run(fmt.Sprint(how, next), func(t *testing.T) {
 				eachDirection(t, p, func(t *testing.T, w *twoSites, from, to *site) {
+					w.world.Run(10 * time.Second) // the walks of the new clusters end
 					from.change("file", writing(size))
 					w.until("a part of it is sent", func() bool { return w.wan.content > size/5 })
 					var want *edit

@@ -120,5 +120,5 @@ func TestLink_ATargetClaimsNoMoreThanItsOwnClockShowedAtTheReport(t *testing.T) 
 	walk.EndedUnixMs = now
 	assert.Equal(t, now, report(now, ahead, walk))
 	b.mustDo(masterStarted("n-1", 2))
-	assert.Equal(t, now, report(now+5000, a.fresh(now+5000), walk), "its disk may have been put back")
+	assert.Equal(t, now, report(now+5000, a.fresh(now+5000), walk), "its disk may have been restored")
 }
