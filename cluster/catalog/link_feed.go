@@ -22,7 +22,7 @@ func (c *Catalog) dispatchLinked(e entry) *messages.CommandResult {
 	if len(c.links) == 0 {
 		return c.dispatch(e)
 	}
-	if c.since(5) && c.orphanPart(file) {
+	if c.since(6) && c.orphanPart(file) {
 		return refuse("link_upload_ended")
 	}
 	var before []*messages.LinkEntry
@@ -120,7 +120,7 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 	} else if move != nil {
 		source := c.pendingAt(l, move.From)
 		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), move.From), append(unsent, source)
-	} else if c.since(5) && link.KeepsQueue(unsent[0]) {
+	} else if c.since(6) && link.KeepsQueue(unsent[0]) {
 		p.Queue = unsent[0].Queue
 	}
 	for _, earlier := range unsent { // or a file that changes all the time would hide its lag
@@ -194,7 +194,7 @@ func (c *Catalog) enqueue(l *linkEnd, path string, p *messages.LinkPending) {
 	l.row.Queues[p.Queue].Bytes += p.Bytes
 	if l.misdated(p) {
 		l.row.MisdatedFiles++
-	} else if c.since(5) {
+	} else if c.since(6) {
 		l.row.LatestUnixMs = max(l.row.LatestUnixMs, p.SinceUnixMs)
 	}
 	c.touch(l)
@@ -269,7 +269,7 @@ func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messa
 			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
 				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
 			}
-			if c.since(5) && link.ForLargeFiles(p.Queue) { // its new version may be small
+			if c.since(6) && link.ForLargeFiles(p.Queue) { // its new version may be small
 				p.Queue = messages.LinkQueue_LINK_FRESH
 			}
 			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))

@@ -99,7 +99,7 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 		}
 		if l.row.VerifiedOrigin == c.linkOrigin() {
 			l.row.ReceivedUntilUnixMs = l.row.Report.Peer.GetSentUntilUnixMs()
-			if c.since(5) {
+			if c.since(6) {
 				l.row.ReceivedUntilUnixMs = link.ReceivedUntil(l.row.Report)
 			}
 		}

@@ -2,6 +2,7 @@ package compaction
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"tiercel/actors/master/mastertest"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
 
@@ -240,6 +242,23 @@ func TestCompactor_WaitsForASlowTargetUnlessItWasSealed(t *testing.T) {
 	d.Status.Volumes[1].State, d.Status.Volumes[1].LiveBytes = messages.VolumeState_SEALED, 1<<30
 	d.compact(stepLimit)
 	assert.Len(t, d.left, 1)
+}
+
+func TestCompactor_DoesNotRetireTheTargetOfAMove(t *testing.T) {
+	d := newDump(t, 1)
+	d.lagging = 1000 // the record is written, but looks dead until the move is committed
+	d.Status.Cluster.Settings = settings.Defaults()
+	d.compact(2 * time.Second)
+	target := d.Status.Volumes[1]
+	target.State, target.SealedEnd = messages.VolumeState_SEALED, 150
+	target.Members[0].Verified, target.Members[1].Verified = true, true
+	retired := func() bool {
+		return slices.ContainsFunc(d.Logged, func(c *messages.Command) bool { return c.GetRetireVolume() != nil })
+	}
+	d.World.Run(moveTimeout / 2)
+	assert.False(t, retired(), "the target was retired before the move was committed")
+	d.World.Run(4 * moveTimeout)
+	assert.True(t, retired(), "the move has timed out")
 }
 
 func TestCompactor_HasABoundedNumberUnderWay(t *testing.T) {
