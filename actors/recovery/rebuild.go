@@ -11,15 +11,29 @@ import (
 	"tiercel/messages"
 )
 
-// nextGeneration turns the catalog into that of a new generation. It also raises the cluster version, because the scan
-// of the volumes needs the newest commands, and absent workers would hold an upgrade back.
+// checkHold returns conflict if the recovery would raise a cluster version that an operator holds back. It cannot keep
+// that version: without the scan, the cluster would discard the content that is newer than its catalog.
+func (b *base) checkHold() error {
+	cluster := b.cat.Cluster()
+	if !cluster.GetSettings().GetHoldVersion() || cluster.ClusterVersion >= upgrade.Scan {
+		return nil
+	}
+	return model.Errorf(model.CodeConflict, b.op,
+		"upgrade.hold keeps this cluster at version %d, but the scan for content that is newer than the catalog needs "+
+			"version %d. Nothing was changed. Add --raise-version to continue; then no node can go back to the older "+
+			"program. To keep version %[1]d, run this command with the older program, which may lose that content",
+		cluster.ClusterVersion, upgrade.Scan)
+}
+
+// nextGeneration turns the catalog into that of a new generation. It also raises the cluster version to the one that
+// the scan of the volumes needs, because absent workers would hold an upgrade back.
 func (b *base) nextGeneration(generation uint64, fork string, founder model.NodeID, now time.Time) error {
 	index := b.cat.Applied() + catalog.RecoveryGap
 	for i, cmd := range []*messages.Command{
 		{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
 			Generation: generation, Fork: fork, Cause: "recovered by an operator", Founder: string(founder),
 		}}},
-		{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: upgrade.Newest}}},
+		{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: upgrade.Scan}}},
 	} {
 		cmd.ProposedUnixMs = now.UnixMilli()
 		res, err := b.cat.Apply(index+uint64(i), cmd)

@@ -38,11 +38,13 @@ type Options struct {
 	Generation uint64
 	// DiscardLog recovers even if a log is intact.
 	DiscardLog bool
-	Random     io.Reader
-	Now        time.Time
-	Apply      bool // false: only report what would be done
-	worker     bool // called by AsWorker
-	restore    bool // called by Restore
+	// RaiseVersion recovers even if that raises a cluster version that upgrade.hold keeps.
+	RaiseVersion bool
+	Random       io.Reader
+	Now          time.Time
+	Apply        bool // false: only report what would be done
+	worker       bool // called by AsWorker
+	restore      bool // called by Restore
 }
 
 // Report says what was found and done.
@@ -90,8 +92,8 @@ func Restore(opt Options) (*Report, error) {
 }
 
 // Recover rebuilds the catalog and, with Apply, creates a log with it in the first directory. Errors are model.Error:
-// not_found if there is no checkpoint or backup; conflict if the directories do not belong together, or if a log is
-// intact. Without Apply it returns the same errors.
+// not_found if there is no checkpoint or backup; conflict if the directories do not belong together, if a log is
+// intact, or if the cluster version is held. Without Apply it returns the same errors.
 func Recover(opt Options) (_ *Report, err error) {
 	s, err := openSources(opt)
 	defer func() { err = errors.Join(err, s.close()) }()
@@ -115,6 +117,9 @@ func Recover(opt Options) (_ *Report, err error) {
 	if opt.Generation != 0 && opt.Generation < report.Generation {
 		return nil, model.Errorf(model.CodeConflict, s.op,
 			"generation %d has been used already; the next is %d", opt.Generation, report.Generation)
+	}
+	if err := base.checkHold(); err != nil && !opt.RaiseVersion {
+		return nil, err
 	}
 	if opt.restore { // only now, so that a bad backup leaves nothing behind
 		if err := s.open(opt.Dirs[0], opt); err != nil {

@@ -29,7 +29,7 @@ func (p *probe) restore(file recovery.Dir) (old []*host) {
 	disk := vfs.NewMemFS(79)
 	_, err := recovery.Restore(recovery.Options{
 		Dirs: []recovery.Dir{{Name: "fresh", FS: disk}}, Backup: file, Random: randomReader{p.story.random},
-		Now: p.story.world.Now(),
+		Now: p.story.world.Now(), RaiseVersion: true,
 	})
 	require.NoError(p.t, err)
 	opt := p.story.recoverOptions(old[0], true)

@@ -20,6 +20,9 @@ const Newest = 5
 // Pins is the first cluster version with reference rows, pins and lifecycle rules.
 const Pins = 5
 
+// Scan is the first cluster version that scans its volumes after a recovery.
+const Scan = 5
+
 // Fit adapts a command to a cluster version. It returns the command itself, or a copy without newer optional fields. It
 // returns conflict if the command requires a newer version.
 func Fit(cmd *messages.Command, version uint32) (*messages.Command, error) {

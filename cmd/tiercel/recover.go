@@ -51,12 +51,14 @@ met the recovered cluster, add --discard-log to confirm that the log must not be
 
 Nothing is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
 
+const raiseVersionHelp = "raise the cluster version despite upgrade.hold; no node can go back to the older program"
+
 func (a *app) recoverCommand() *command {
 	var (
 		dirs            []string
 		catalog, output string
 		worker, discard bool
-		yes             bool
+		yes, raise      bool
 		export          string
 		imports         []string
 	)
@@ -76,6 +78,7 @@ func (a *app) recoverCommand() *command {
 				return err
 			}
 			opt := recovery.Options{DiscardLog: discard, Random: rand.Reader, Now: time.Now(), Apply: yes}
+			opt.RaiseVersion = raise
 			if err := addDirs(&opt, dirs); err != nil {
 				return err
 			}
@@ -110,6 +113,7 @@ func (a *app) recoverCommand() *command {
 		"only make workers of the directories: the cluster goes on without their logs, or was recovered elsewhere")
 	flags.BoolVar(&discard, "discard-log", false, "set a log aside although it can be read to its end")
 	flags.BoolVar(&yes, "yes", false, "confirm that every node of the cluster is stopped, and recover")
+	flags.BoolVar(&raise, "raise-version", false, raiseVersionHelp)
 	addOutput(flags, &output)
 	return cmd
 }

@@ -17,6 +17,7 @@ func (a *app) restoreCommand() *command {
 	var (
 		dir, output string
 		generation  uint64
+		raise       bool
 	)
 	cmd := &command{
 		Use:   "restore FILE --data-dir DIR",
@@ -62,7 +63,7 @@ afterwards.`,
 			}
 			report, err := recovery.Restore(recovery.Options{
 				Dirs: []recovery.Dir{{Name: dir, FS: fs}}, Backup: file, Generation: generation, Random: rand.Reader,
-				Now: time.Now(),
+				Now: time.Now(), RaiseVersion: raise,
 			})
 			if err != nil {
 				if os.IsNotExist(missing) {
@@ -82,6 +83,7 @@ afterwards.`,
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the new node, empty or absent")
 	flags.Uint64Var(&generation, "generation", 0,
 		"`N`, if workers have seen a higher generation than the backup's next")
+	flags.BoolVar(&raise, "raise-version", false, raiseVersionHelp)
 	addOutput(flags, &output)
 	return cmd
 }

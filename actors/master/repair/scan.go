@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -21,10 +22,7 @@ type scan struct {
 	since         time.Time
 }
 
-const (
-	maxScans    = 4 // volumes that are scanned concurrently
-	scanVersion = 5 // the cluster version that introduced the scan
-)
+const maxScans = 4 // volumes that are scanned concurrently
 
 // predatesRecovery reports whether a copy, which may be nil, was created before the newest recovery.
 func (r *Repair) predatesRecovery(report *messages.VolumeReport) bool {
@@ -38,7 +36,7 @@ func (r *Repair) adoptRecovered(
 ) bool {
 	cluster, m := r.cluster(), row.MemberOn(node)
 	switch {
-	case cluster.ClusterVersion < scanVersion || report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
+	case cluster.ClusterVersion < upgrade.Scan || report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
 		return false
 	case !r.predatesRecovery(report):
 		if row != nil || unknown || report.ReplicaGen == 0 || !catalog.MayBeData(cluster, report.Volume) {
