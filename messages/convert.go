@@ -161,3 +161,15 @@ func (c *Command) MovedTo() (extents []*Extent) {
 	}
 	return extents
 }
+
+// Command decodes the command of an entry. It returns nil for an entry without one, such as a change of voters.
+func (x *LogEntry) Command() (*Command, error) {
+	if x.Kind != 0 || len(x.Data) == 0 { // 0 is raftpb.EntryNormal
+		return nil, nil
+	}
+	cmd := &Command{}
+	if err := proto.Unmarshal(x.Data, cmd); err != nil {
+		return nil, model.Errorf(model.CodeCorrupt, "read the log", "entry %d is not a command: %w", x.Index, err)
+	}
+	return cmd, nil
+}

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"fmt"
 	"log/slog"
 
@@ -72,18 +71,8 @@ func loadOne(fs vfs.FS, index uint64, knows uint32) *loaded {
 		return &loaded{err: err}
 	}
 	cat := rules.NewAs(ix, knows)
-	if err := cat.Err(); err != nil {
+	if err := cat.Resume(meta.Index, meta.StateHash); err != nil {
 		return &loaded{err: err}
-	}
-	if len(meta.StateHash) > 0 && !bytes.Equal(meta.StateHash, cat.StateHash()) {
-		return &loaded{err: model.Errorf(model.CodeCorrupt, "load catalog",
-			"snapshot %d has state hash %x but was taken at %x", index, cat.StateHash(), meta.StateHash)}
-	}
-	if cat.Applied() < meta.Index {
-		// The first snapshot of a data directory is empty.
-		if err := cat.Advance(meta.Index); err != nil {
-			return &loaded{err: err}
-		}
 	}
 	conf := &raftpb.ConfState{}
 	if err := proto.Unmarshal(meta.Conf, conf); err != nil {

@@ -1,11 +1,11 @@
 package recovery
 
 import (
-	"bytes"
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/archive"
@@ -15,132 +15,141 @@ import (
 	"tiercel/store/datadir"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
+	"tiercel/store/vfs"
 )
-
-// tmpCheckpoint is where the parts of a checkpoint are joined. Every start empties tmp/.
-const tmpCheckpoint = "tmp/recovered-checkpoint"
 
 // base is a catalog at a log index, which a recovery starts from.
 type base struct {
-	op         string // name of the operation, for errors
-	ix         kv.Index
-	cat        *catalog.Catalog
-	generation uint64
-	from       uint64 // log index of the checkpoint, backup or snapshot
-	term       uint64
-	conf       []byte    // encoded voters of the snapshot
-	written    time.Time // of the newest command
+	op      string // name of the operation, for errors
+	ix      kv.Index
+	cat     *catalog.Catalog
+	from    uint64 // log index of the checkpoint, backup or snapshot
+	term    uint64
+	conf    []byte    // encoded voters of the snapshot
+	written time.Time // of the newest command
 }
 
-// fromCheckpoint joins the parts of a checkpoint and applies the journal.
-func (s *sources) fromCheckpoint(c archive.Base, report *Report) (*base, error) {
-	fs := s.dirs[0].dir.FS
-	if err := fs.MkdirAll("tmp"); err != nil {
-		return nil, model.Errorf(model.CodeUnavailable, op, "tmp/ cannot be made: %w", err)
+func (b *base) generation() uint64 { return b.cat.Cluster().GetGeneration() }
+
+// before reports whether the catalog is older than the one at a log index of a generation. A nil base is older.
+func (b *base) before(generation, index uint64) bool {
+	return b == nil || cmp.Or(cmp.Compare(b.generation(), generation), cmp.Compare(b.cat.Applied(), index)) < 0
+}
+
+// base returns the backup, or else the checkpoint or rest of a log that reaches furthest, with the journal applied.
+func (s *sources) base(backup Dir) (best *base, err error) {
+	if backup.Name != "" {
+		return s.fromBackup(backup)
 	}
-	_ = fs.Remove(tmpCheckpoint) // of an earlier try
-	f, err := fs.Create(tmpCheckpoint)
-	if err != nil {
-		return nil, model.Errorf(model.CodeUnavailable, op, "%s cannot be made: %w", tmpCheckpoint, err)
-	}
-	defer func() { _ = fs.Remove(tmpCheckpoint) }()
-	offset := int64(0)
-	for part := range c.Of {
-		item := archive.Item{Kind: archive.Checkpoint, Generation: c.Generation, Index: c.Index, Part: part, Of: c.Of}
-		body, err := s.read(s.items[item])
-		if err == nil {
-			_, err = f.WriteAt(body, offset)
+	consider := func(what string, b *base, err error) {
+		if b != nil {
+			err = s.replay(b)
 		}
 		if err != nil {
-			_ = f.Close()
-			return nil, fmt.Errorf("part %d of %d: %w", part+1, c.Of, err)
+			s.report.note("%s cannot be used: %s", what, text(err))
+		} else if b != nil && best.before(b.generation(), b.cat.Applied()) {
+			best = b
 		}
-		offset += int64(len(body))
 	}
-	if err := f.Close(); err != nil {
-		return nil, err
+	for _, d := range s.dirs {
+		consider("the log of "+d.name, d.fromLog(), nil)
 	}
-	b, err := load(op, Dir{Name: tmpCheckpoint, FS: fs})
-	if err != nil {
-		return nil, err
+	for _, c := range archive.Candidates(s.sorted()) {
+		if best.before(c.Generation, c.Reaches) {
+			b, err := s.fromCheckpoint(c.Item)
+			consider(fmt.Sprintf("the checkpoint at %d", c.Index), b, err)
+		}
 	}
-	if b.from != c.Index || b.generation != c.Generation {
-		return nil, model.Errorf(model.CodeCorrupt, op,
-			"it is of index %d and generation %d, not %d and %d", b.from, b.generation, c.Index, c.Generation)
+	if best == nil {
+		return nil, model.Errorf(model.CodeNotFound, op,
+			"there is no complete checkpoint of the catalog in these directories (%d pieces were seen); "+
+				"name the directories of more nodes, or a backup with --catalog", len(s.items))
 	}
-	return b, s.replay(b, c.Segments, report)
+	return best, nil
 }
 
-// fromBackup loads a backup and applies the journal of the same generation from there on.
-func (s *sources) fromBackup(file Dir, items []archive.Item, report *Report) (*base, error) {
-	b, err := load(s.op, file)
+// fromCheckpoint joins the parts of a checkpoint in tmp/, and loads it.
+func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
+	fs, offset := s.dirs[0].dir.FS, uint64(0)
+	for ; c.Part < c.Of; c.Part++ {
+		body, err := s.read(c)
+		if err == nil {
+			err = snapshot.WritePiece(fs, c.Index, offset, body)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("part %d of %d: %w", c.Part+1, c.Of, err)
+		}
+		offset += uint64(len(body))
+	}
+	b, err := load(op, snapshot.LoadPieces, fs, c.Index)
+	if err == nil && b.generation() != c.Generation {
+		return nil, model.Errorf(model.CodeCorrupt, op, "it is of generation %d, not %d", b.generation(), c.Generation)
+	}
+	return b, err
+}
+
+func (s *sources) fromBackup(file Dir) (*base, error) {
+	b, err := load(s.op, snapshot.LoadFile, file.FS, file.Name)
 	if err != nil {
 		return nil, err
 	}
-	if b.generation == 0 {
+	if b.generation() == 0 {
 		return nil, model.Errorf(model.CodeInvalidArgument, s.op, "%s holds no cluster", file.Name)
 	}
-	report.Backup = true
-	return b, s.replay(b, archive.Follow(items, b.generation, b.from), report)
+	return b, s.replay(b)
 }
 
-// fromLog loads what is left of the log of a node that was the only voter, and applies the journal from there on. It
-// returns nil if there is no such log. The log may reach further than the journal, which is written with a delay.
-func (s *sources) fromLog(d *source, items []archive.Item, report *Report) (*base, error) {
+// fromLog loads what is left of the log of a node that was the only voter. It returns nil if there is no such log. The
+// log may reach further than the journal, which is written with a delay.
+func (d *source) fromLog() *base {
 	committed := datadir.ReadLogMark(d.dir.FS, d.node)
 	if committed == 0 {
-		return nil, nil
+		return nil
 	}
 	b, err := newestSnapshot(op, d.dir.FS)
-	usable := err == nil && (b.applyLog(d.dir.FS, committed, nil) == nil || b.cat.Err() == nil) &&
-		b.cat.Cluster() != nil
-	if !usable {
-		return nil, nil // a checkpoint may be intact
+	if err != nil || b.applyLog(d.dir.FS, committed, nil) != nil && b.cat.Err() != nil || b.cat.Cluster() == nil {
+		return nil // a checkpoint may be intact
 	}
-	b.generation = b.cat.Cluster().Generation
-	return b, s.replay(b, archive.Follow(items, b.generation, b.cat.Applied()), report)
+	return b
 }
 
-// load reads a snapshot file and verifies it, with the hash of its state.
-func load(op string, file Dir) (*base, error) {
-	return loadFrom(op, file.Name, func(add func([]kv.Pair) error) (snapshot.Meta, error) {
-		return snapshot.LoadFile(file.FS, file.Name, add)
-	})
+// newestSnapshot returns the newest intact snapshot.
+func newestSnapshot(op string, fs vfs.FS) (b *base, err error) {
+	indexes, err := snapshot.List(fs)
+	for _, index := range slices.Backward(indexes) {
+		if b, err = load(op, snapshot.Load, fs, index); err == nil {
+			return b, nil
+		}
+	}
+	return nil, cmp.Or[error](err, model.Errorf(model.CodeCorrupt, op, "there is no snapshot"))
 }
 
-// loadFrom is load for the rows that read returns.
-func loadFrom(op, name string, read func(add func([]kv.Pair) error) (snapshot.Meta, error)) (*base, error) {
+// load reads a snapshot with one of the functions of package snapshot, and verifies the hash of its state.
+func load[Name any](
+	op string, read func(vfs.FS, Name, func([]kv.Pair) error) (snapshot.Meta, error), fs vfs.FS, name Name,
+) (*base, error) {
 	b := &base{op: op, ix: kv.NewIndex()}
-	meta, err := read(func(pairs []kv.Pair) error {
+	meta, err := read(fs, name, func(pairs []kv.Pair) error {
 		kv.Load(b.ix, pairs)
 		return nil
 	})
+	if err == nil {
+		b.cat, b.from, b.term, b.conf = catalog.New(b.ix), meta.Index, meta.Term, meta.Conf
+		err = b.cat.Resume(meta.Index, meta.StateHash)
+	}
 	if err != nil {
 		return nil, model.Errorf(model.CodeOf(err), op, "%s", text(err))
 	}
-	b.cat = catalog.New(b.ix)
-	if err := b.cat.Err(); err != nil {
-		return nil, err
-	}
-	if len(meta.StateHash) > 0 && !bytes.Equal(meta.StateHash, b.cat.StateHash()) {
-		return nil, model.Errorf(model.CodeCorrupt, op,
-			"%s has the state hash %x, and its rows %x", name, meta.StateHash, b.cat.StateHash())
-	}
-	if b.cat.Applied() < meta.Index {
-		if err := b.cat.Advance(meta.Index); err != nil {
-			return nil, err
-		}
-	}
-	b.from, b.term, b.conf, b.generation = meta.Index, meta.Term, meta.Conf, b.cat.Cluster().GetGeneration()
 	return b, nil
 }
 
 // replay applies the journal until a segment is missing or cannot be read. Nothing after such a gap may be applied.
-func (s *sources) replay(b *base, segments []archive.Item, report *Report) error {
+func (s *sources) replay(b *base) error {
+	segments, _ := archive.Follow(s.sorted(), b.generation(), b.cat.Applied())
 	for _, item := range segments {
 		segment, err := s.segment(item, b.cat.Cluster().GetClusterId())
 		if err != nil {
-			report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
+			s.report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
 				item.From, item.To, text(err))
 			return nil
 		}
@@ -149,7 +158,7 @@ func (s *sources) replay(b *base, segments []archive.Item, report *Report) error
 				continue
 			}
 			if e.Index != b.cat.Applied()+1 {
-				report.note("the journal ends at %d: entry %d follows", b.cat.Applied(), e.Index)
+				s.report.note("the journal ends at %d: entry %d follows", b.cat.Applied(), e.Index)
 				return nil
 			}
 			if err := b.apply(e); err != nil {
@@ -161,7 +170,7 @@ func (s *sources) replay(b *base, segments []archive.Item, report *Report) error
 }
 
 func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalSegment, error) {
-	body, err := s.read(s.items[item])
+	body, err := s.read(item)
 	if err != nil {
 		return nil, err
 	}
@@ -183,16 +192,16 @@ func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalS
 // apply applies one entry as a voter would.
 func (b *base) apply(e *messages.LogEntry) error {
 	b.term = max(b.term, e.Term)
-	if raftpb.EntryType(e.Kind) != raftpb.EntryNormal || len(e.Data) == 0 {
-		return b.cat.Advance(e.Index)
+	cmd, err := e.Command()
+	if err != nil {
+		return err
 	}
-	cmd := &messages.Command{}
-	if err := proto.Unmarshal(e.Data, cmd); err != nil {
-		return model.Errorf(model.CodeCorrupt, op, "entry %d of the journal is not a command: %w", e.Index, err)
+	if cmd == nil {
+		return b.cat.Advance(e.Index)
 	}
 	if cmd.ProposedUnixMs != 0 {
 		b.written = time.UnixMilli(cmd.ProposedUnixMs)
 	}
-	_, err := b.cat.Apply(e.Index, cmd)
+	_, err = b.cat.Apply(e.Index, cmd)
 	return err
 }

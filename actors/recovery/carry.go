@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
+	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
@@ -19,23 +20,25 @@ func Export(opt Options, w io.Writer) (count int, err error) {
 	opt.DiscardLog = true // nothing is discarded here
 	s, err := openSources(opt)
 	defer func() { err = errors.Join(err, s.close()) }()
+	if err == nil {
+		err = s.survey(nil)
+	}
 	if err != nil {
 		return 0, err
 	}
-	s.survey(&Report{})
 	out := tar.NewWriter(w)
 	for _, item := range s.sorted() {
-		body, err := s.read(s.items[item])
+		body, err := s.read(item)
 		if err != nil {
 			continue // another machine may have an intact copy
 		}
-		head := &tar.Header{
+		err = out.WriteHeader(&tar.Header{
 			Name: strings.TrimPrefix(item.Path(), "/"), Mode: 0o600, Size: int64(len(body)), Format: tar.FormatPAX,
+		})
+		if err == nil {
+			_, err = out.Write(body)
 		}
-		if err := out.WriteHeader(head); err != nil {
-			return count, carryError(err)
-		}
-		if _, err := out.Write(body); err != nil {
+		if err != nil {
 			return count, carryError(err)
 		}
 		count++
@@ -64,38 +67,37 @@ func (s *sources) addExport(from Dir) error {
 		return model.Errorf(model.CodeNotFound, op, "%s cannot be read: %w", from.Name, err)
 	}
 	s.files = append(s.files, f)
+	return eachInTar(f, from.Name+" is not an export of `tiercel recover`, or is cut off",
+		func(head *tar.Header, body *io.SectionReader) error {
+			if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {
+				s.items[item] = append(s.items[item], func() ([]byte, error) {
+					data := make([]byte, head.Size)
+					return data, vfs.ReadFull(body, data, 0)
+				})
+			}
+			return nil
+		})
+}
+
+// eachInTar calls each for the files of a tar, in order. A body can be read until f is closed. damaged is the message
+// of the error if f is not a complete tar.
+func eachInTar(f vfs.File, damaged string, each func(*tar.Header, *io.SectionReader) error) error {
 	size, err := f.Size()
 	if err != nil {
 		return err
 	}
 	file := io.NewSectionReader(f, 0, size)
-	in := tar.NewReader(file)
-	for {
+	for in := tar.NewReader(file); ; {
 		head, err := in.Next()
-		switch {
-		case err == io.EOF:
+		if err == io.EOF {
 			return nil
-		case err != nil:
-			return model.Errorf(model.CodeCorrupt, op, "%s is not an export of `tiercel recover`, or is cut off: %w",
-				from.Name, err)
 		}
-		if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {
-			offset, _ := file.Seek(0, io.SeekCurrent) // the tar reader does not read ahead
-			s.items[item] = append(s.items[item], place{
-				file: f, at: volume.Placed{Offset: uint64(offset), BodyBytes: uint64(head.Size)},
-			})
+		if err != nil {
+			return model.Errorf(model.CodeCorrupt, op, "%s: %w", damaged, err)
+		}
+		offset, _ := file.Seek(0, io.SeekCurrent) // the tar reader does not read ahead
+		if err := each(head, io.NewSectionReader(f, offset, head.Size)); err != nil {
+			return err
 		}
 	}
-}
-
-// content reads a part of the archive from a copy of its volume, or from an exported file.
-func (p *place) content() ([]byte, error) {
-	if p.file == nil {
-		return p.dir.volumes.ReadBody(p.volume, p.at.Offset, p.at.RecordBytes, p.at.HeaderCRC, 0, p.at.BodyBytes, nil)
-	}
-	body := make([]byte, p.at.BodyBytes)
-	if _, err := p.file.ReadAt(body, int64(p.at.Offset)); err != nil {
-		return nil, model.Errorf(model.CodeUnavailable, op, "a piece that was carried here cannot be read: %w", err)
-	}
-	return body, nil
 }

@@ -106,14 +106,16 @@ func setAsideVolumes(volumes *volume.Store, made []uint64) error {
 
 // fileSaver copies files out of the volumes, and lists all files of that time.
 type fileSaver struct {
-	fs           vfs.FS
-	cat          *catalog.Catalog
-	volumes      *volume.Store
-	from         uint64
-	dir          string
-	unsure       bool // the entries read now may not have been committed
-	movedContent movedContent
-	part         *messages.LostPart
+	fs      vfs.FS
+	cat     *catalog.Catalog
+	volumes *volume.Store
+	from    uint64
+	dir     string
+	unsure  bool // the entries read now may not have been committed
+	// written maps a volume to the offset from which it was written in those entries, by compaction or because the
+	// volume is new. A log without them looks for the content in volumes that were dropped since.
+	written map[uint64]uint64
+	part    *messages.LostPart
 }
 
 // keep writes the files of each tenant to a tar. It does so first for the last entry that is known to be committed,
@@ -124,9 +126,9 @@ func (k *fileSaver) keep() (*messages.LostPart, error) {
 	if err != nil {
 		return nil, err
 	}
-	committed, err := knownCommitted(k.fs)
+	log, err := eachEntry(k.fs, true, 1, 0, nil) // reads no entry
 	if err == nil {
-		err = b.applyLog(k.fs, committed, nil)
+		err = b.applyLog(k.fs, log.State.Commit, nil)
 	}
 	if err != nil {
 		return nil, err
@@ -156,7 +158,8 @@ func (k *fileSaver) keep() (*messages.LostPart, error) {
 }
 
 // noteRemoval records a delete or rename that may not have been committed, before it is applied.
-func (k *fileSaver) noteRemoval(cmd *messages.Command) {
+func (k *fileSaver) noteRemoval(e *messages.LogEntry) {
+	cmd, _ := e.Command()
 	gone := &messages.LostFile{Tenant: cmd.GetDeleteFile().GetTenant(), Path: cmd.GetDeleteFile().GetPath()}
 	if move := cmd.GetMoveFile(); move != nil {
 		gone.Tenant, gone.Path = move.Tenant, move.From
@@ -168,8 +171,23 @@ func (k *fileSaver) noteRemoval(cmd *messages.Command) {
 }
 
 // tenants keeps the files that were stored, or moved to other volumes, from an index on.
-func (k *fileSaver) tenants(from uint64) (err error) {
-	if k.movedContent, err = movedSince(k.fs, k.cat, from); err != nil {
+func (k *fileSaver) tenants(from uint64) error {
+	k.written = make(map[uint64]uint64)
+	for _, v := range k.cat.Volumes() {
+		if v.CreatedAt >= from {
+			k.written[v.Id] = 0
+		}
+	}
+	_, err := eachEntry(k.fs, true, from, math.MaxUint64, func(e *messages.LogEntry) error {
+		cmd, _ := e.Command()
+		for _, to := range cmd.MovedTo() {
+			if !k.moved(to) {
+				k.written[to.GetVolume()] = to.GetOffset()
+			}
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	tenants, _ := k.cat.Tenants("", math.MaxInt32, false)
@@ -182,8 +200,18 @@ func (k *fileSaver) tenants(from uint64) (err error) {
 	return nil
 }
 
+// moved reports whether an extent was written in the entries read now.
+func (k *fileSaver) moved(e *messages.Extent) bool {
+	at, known := k.written[e.GetVolume()]
+	return known && e.GetOffset() >= at
+}
+
 // tenant keeps the files of one tenant. If there are none, it creates no tar.
 func (k *fileSaver) tenant(name string, from uint64) (err error) {
+	tarName := path.Join(k.dir, name)
+	if k.unsure {
+		tarName += unsureSuffix
+	}
 	var file *pendingFile
 	var out *tar.Writer
 	defer func() {
@@ -198,17 +226,17 @@ func (k *fileSaver) tenant(name string, from uint64) (err error) {
 			if !k.unsure {
 				k.part.Paths = append(k.part.Paths, pathHash(name, f.Path))
 			}
-			if f.Row.Version < from && !slices.ContainsFunc(k.cat.Extents(f.Row), k.movedContent.has) {
+			if f.Row.Version < from && !slices.ContainsFunc(k.cat.Extents(f.Row), k.moved) {
 				continue
 			}
-			if !k.readable(f.Row) {
+			if k.copyContent(io.Discard, f.Row) != nil {
 				away := &messages.LostFile{Tenant: name, Path: f.Path, Row: proto.CloneOf(f.Row)}
 				away.Row.Extents = k.cat.Extents(f.Row)
 				k.part.Away = append(k.part.Away, away)
 				continue
 			}
 			if out == nil {
-				if file, err = createPending(k.fs, path.Join(k.dir, name+k.suffix())); err != nil {
+				if file, err = createPending(k.fs, tarName+keptSuffix); err != nil {
 					return err
 				}
 				out = tar.NewWriter(io.NewOffsetWriter(file, 0))
@@ -219,22 +247,6 @@ func (k *fileSaver) tenant(name string, from uint64) (err error) {
 		}
 	}
 	return nil
-}
-
-func (k *fileSaver) suffix() string {
-	if k.unsure {
-		return unsureSuffix
-	}
-	return keptSuffix
-}
-
-// readable reports whether this node has all content of a file, intact.
-func (k *fileSaver) readable(row *messages.FileRow) bool {
-	return !slices.ContainsFunc(k.cat.Extents(row), func(e *messages.Extent) bool {
-		_, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
-			e.BodyBytes, nil)
-		return err != nil
-	})
 }
 
 func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
@@ -253,7 +265,12 @@ func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
 	if err := out.WriteHeader(head); err != nil {
 		return err
 	}
-	for _, e := range k.cat.Extents(f.Row) {
+	return k.copyContent(out, f.Row)
+}
+
+// copyContent writes the content of a file to out. It fails unless this node has all of it, intact.
+func (k *fileSaver) copyContent(out io.Writer, row *messages.FileRow) error {
+	for _, e := range k.cat.Extents(row) {
 		body, err := k.volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0,
 			e.BodyBytes, nil)
 		if err != nil {

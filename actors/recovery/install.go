@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -18,32 +19,47 @@ import (
 // chunkBytes is the size of the chunks in which a snapshot is written.
 const chunkBytes = 1 << 20
 
-// install creates a log with the recovered catalog in the first directory, and makes workers of the others. The first
-// directory comes last: until then no node serves the new generation.
-func (s *sources) install(opt Options, b *base, report *Report) error {
-	for i := len(s.dirs) - 1; i >= 0; i-- {
-		d := s.dirs[i]
-		aside, err := d.setLogAside(report.Generation,
-			fmt.Sprintf("The catalog of cluster %s was recovered at generation %d.", d.node.ClusterID,
-				report.Generation))
-		if err != nil {
+// install adds the directories to the report. With Apply it creates a log with the recovered catalog in the first
+// directory, and makes workers of the others; of all, if b is nil. The first directory comes last: until then no node
+// serves the new generation.
+func (s *sources) install(opt Options, b *base) (err error) {
+	report := &s.report
+	for i, d := range s.dirs {
+		report.Dirs = append(report.Dirs,
+			DirReport{Name: d.name, Node: d.id, Founder: i == 0 && b != nil, Volumes: len(d.states)})
+	}
+	if !opt.Apply {
+		return nil
+	}
+	for i, d := range slices.Backward(s.dirs) {
+		if report.Dirs[i].Aside, err = d.setLogAside(report.Generation); err != nil {
 			return err
 		}
-		report.Dirs[i].Aside = aside
-		if i > 0 {
-			err = becomeWorker(d.dir, report.Generation, opt.Random)
-		} else {
+		if report.Dirs[i].Founder {
 			err = newLog(d.dir, b, report, opt.Random)
+		} else {
+			err = becomeWorker(d.dir, report.Generation, opt.Random)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", d.name, err)
 		}
 	}
+	report.Done = true
 	return nil
 }
 
-// setLogAside moves the log of a directory to quarantine/, with a text that says what happened.
-func (d *source) setLogAside(generation uint64, happened string) (string, error) {
+// setLogAside moves the log of a directory to quarantine/, with a text that says what happened. generation is that of
+// the recovered catalog, or 0 if there is none.
+func (d *source) setLogAside(generation uint64) (string, error) {
+	happened := fmt.Sprintf("The catalog of cluster %s was recovered at generation %d.", d.node.ClusterID, generation)
+	if generation == 0 {
+		generation = d.node.Generation
+		happened = fmt.Sprintf("This node of cluster %s, at generation %d, was made a worker by "+
+			"`tiercel recover --worker`, under a new Raft id.", d.node.ClusterID, generation)
+		if met := d.node.SupersededBy; met != 0 {
+			happened += fmt.Sprintf("\nIt had met generation %d of its cluster, which continues without it.", met)
+		}
+	}
 	return d.dir.SetLogAside(fmt.Sprintf("recovered-%d-%016x", generation, d.node.RaftID), fmt.Sprintf(
 		"%s\nThis directory holds the log and the snapshots of %s as they were; they may hold writes that\n"+
 			"the cluster does not have. Nothing here is used or deleted.", happened, d.node.NodeID))

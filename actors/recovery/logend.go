@@ -1,6 +1,8 @@
 package recovery
 
 import (
+	"cmp"
+	"math"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -54,52 +56,62 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 	}
 	before := logconf.Takeover{At: node.TakenOverAt, Self: node.RaftID}
 	end.Conf = logconf.Start(end.Conf, snapshot, before)
-	w, rec, err := wal.Open(fs, wal.Options{ReadOnly: readOnly})
+	rec, err := eachEntry(fs, readOnly, snapshot+1, math.MaxUint64, func(e *messages.LogEntry) (err error) {
+		end.Term = e.Term
+		if cmd, _ := e.Command(); cmd.GetProposedUnixMs() != 0 {
+			end.LastWritten = time.UnixMilli(cmd.ProposedUnixMs)
+		}
+		end.Conf, err = logconf.Fold(end.Conf, e.Index, raftpb.EntryType(e.Kind), e.Data, before)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer w.Close() // nothing was appended
 	if rec.First > snapshot+1 {
 		return nil, model.Errorf(model.CodeCorrupt, op,
 			"log/ begins with entry %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
 			rec.First, snapshot)
 	}
 	end.Last, end.Committed = max(rec.Last, snapshot), max(rec.State.Commit, snapshot)
-	err = readEntries(w, snapshot+1, rec.Last, func(e *wal.Entry) (err error) {
-		end.note(e)
-		end.Conf, err = logconf.Fold(end.Conf, e.Index, raftpb.EntryType(e.Kind), e.Data, before)
-		return err
-	})
-	if err == nil && len(end.Conf.Voters)+len(end.Conf.Learners) == 1 {
+	if len(end.Conf.Voters)+len(end.Conf.Learners) == 1 {
 		err = datadir.RefuseShortLog(fs, node, end.Last)
 	}
+	return end, err
+}
+
+// applyLog applies the entries of the log after the present state, up to an entry. before, if not nil, is called with
+// each entry before it is applied.
+func (b *base) applyLog(fs vfs.FS, upTo uint64, before func(*messages.LogEntry)) error {
+	_, err := eachEntry(fs, true, b.cat.Applied()+1, upTo, func(e *messages.LogEntry) error {
+		if next := b.cat.Applied() + 1; e.Index != next {
+			return model.Errorf(model.CodeCorrupt, b.op,
+				"log/ begins with entry %d, and the snapshot ends before %d", e.Index, next)
+		}
+		if before != nil {
+			before(e)
+		}
+		return b.apply(e)
+	})
+	return cmp.Or(err, b.cat.Err())
+}
+
+// eachEntry calls each for the entries from..to in the log of a stopped node, as far as they exist. It returns the
+// bounds and the state of that log.
+func eachEntry(fs vfs.FS, readOnly bool, from, to uint64, each func(*messages.LogEntry) error) (*wal.Recovery, error) {
+	w, rec, err := wal.Open(fs, wal.Options{ReadOnly: readOnly})
 	if err != nil {
 		return nil, err
 	}
-	return end, nil
-}
-
-func (e *LogEnd) note(entry *wal.Entry) {
-	e.Term = entry.Term
-	if at := commandOf(entry).ProposedUnixMs; at != 0 {
-		e.LastWritten = time.UnixMilli(at)
+	defer w.Close() // nothing was appended
+	for at, last := max(from, rec.First), min(to, rec.Last); at <= last && err == nil; {
+		var entries []wal.Entry
+		entries, err = w.Entries(at, last+1, logChunk)
+		for _, e := range entries {
+			if err == nil {
+				err = each(&messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data})
+			}
+		}
+		at += uint64(len(entries))
 	}
-}
-
-// commandOf returns the command of an entry, or an empty one if it has none that can be read.
-func commandOf(e *wal.Entry) *messages.Command {
-	cmd := &messages.Command{}
-	if raftpb.EntryType(e.Kind) != raftpb.EntryType_EntryNormal || proto.Unmarshal(e.Data, cmd) != nil {
-		return &messages.Command{}
-	}
-	return cmd
-}
-
-// knownCommitted returns the newest entry that the log of a stopped node knows to be committed.
-func knownCommitted(fs vfs.FS) (uint64, error) {
-	w, rec, err := wal.Open(fs, wal.Options{ReadOnly: true})
-	if err != nil {
-		return 0, err
-	}
-	return rec.State.Commit, w.Close()
+	return rec, err
 }

@@ -47,11 +47,11 @@ func (b *base) nextGeneration(generation uint64, fork string, founder model.Node
 	return nil
 }
 
-// describe adds the directories to the report, what is in the catalog, and which workers and files are absent.
-func (s *sources) describe(cat *catalog.Catalog, report *Report) {
+// describe adds to the report what is in the catalog, and which workers and files are absent.
+func (s *sources) describe(cat *catalog.Catalog) {
+	report := &s.report
 	ends := make(map[uint64]uint64) // of the longest copy of each volume
-	for i, d := range s.dirs {
-		report.Dirs = append(report.Dirs, DirReport{Name: d.name, Node: d.id, Founder: i == 0, Volumes: len(d.states)})
+	for _, d := range s.dirs {
 		for _, v := range d.states {
 			if !v.Broken {
 				ends[uint64(v.ID)] = max(ends[uint64(v.ID)], v.End)

@@ -1,14 +1,12 @@
 package recovery
 
 import (
-	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
-	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -87,6 +85,9 @@ func (r *Report) note(format string, args ...any) {
 // Restore is Recover with Apply from a backup into one empty directory. The new node has no volumes; the workers of the
 // old cluster bring theirs when they join.
 func Restore(opt Options) (*Report, error) {
+	if opt.Backup.Name == "" {
+		return nil, model.Errorf(model.CodeInvalidArgument, "restore", "no backup is named")
+	}
 	opt.restore, opt.Apply = true, true
 	return Recover(opt)
 }
@@ -100,20 +101,17 @@ func Recover(opt Options) (_ *Report, err error) {
 	if err != nil {
 		return nil, err
 	}
-	report := &Report{}
-	s.survey(report)
-	for _, from := range opt.Carried {
-		if err := s.addExport(from); err != nil {
-			return nil, err
-		}
+	if err := s.survey(opt.Carried); err != nil {
+		return nil, err
 	}
-	base, err := s.base(opt, report)
+	report := &s.report
+	base, err := s.base(opt.Backup)
 	if err != nil {
 		return nil, err
 	}
 	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written
-	report.ClusterID = model.ClusterID(base.cat.Cluster().GetClusterId())
-	report.Generation = max(opt.Generation, s.nextGeneration(base.cat.Cluster().Generation))
+	report.ClusterID, report.Backup = model.ClusterID(base.cat.Cluster().GetClusterId()), opt.Backup.Name != ""
+	report.Generation = max(opt.Generation, s.nextGeneration(base.generation()))
 	if opt.Generation != 0 && opt.Generation < report.Generation {
 		return nil, model.Errorf(model.CodeConflict, s.op,
 			"generation %d has been used already; the next is %d", opt.Generation, report.Generation)
@@ -137,14 +135,32 @@ func Recover(opt Options) (_ *Report, err error) {
 	if err := base.nextGeneration(report.Generation, fork, s.dirs[0].id, opt.Now); err != nil {
 		return nil, err
 	}
-	s.describe(base.cat, report)
-	if !opt.Apply {
-		return report, nil
+	s.describe(base.cat)
+	if opt.Apply {
+		report.Fork = fork
 	}
-	report.Fork = fork
-	err = s.install(opt, base, report)
-	report.Done = err == nil
-	return report, err
+	return report, s.install(opt, base)
+}
+
+// AsWorker makes workers of the directories of stopped nodes whose logs cannot be used: a log is lost or damaged and
+// the cluster continues without it, or the cluster was recovered or restored elsewhere. It sets the logs aside and
+// keeps the volumes.
+func AsWorker(opt Options) (_ *Report, err error) {
+	opt.worker = true
+	s, err := openSources(opt)
+	defer func() { err = errors.Join(err, s.close()) }()
+	if err != nil {
+		return nil, err
+	}
+	s.report.ClusterID = s.dirs[0].node.ClusterID
+	for _, d := range s.dirs {
+		if d.node.SupersededBy == 0 {
+			s.report.note("%s has not heard that its cluster was recovered or restored elsewhere. It can also rejoin "+
+				"the original cluster with its volumes: it catches up and votes again under its new Raft id, which "+
+				"replaces the old one", d.name)
+		}
+	}
+	return &s.report, s.install(opt, nil)
 }
 
 // nextGeneration returns a generation that none of the directories has seen.
@@ -165,47 +181,6 @@ func NewFork(op string, random io.Reader) (string, error) {
 		return "", model.Errorf(model.CodeUnavailable, op, "no random numbers for the fork's id: %w", err)
 	}
 	return "f-" + hex.EncodeToString(raw[:]), nil
-}
-
-// base returns the backup, or else the checkpoint or rest of a log that reaches furthest, with the journal applied.
-func (s *sources) base(opt Options, report *Report) (*base, error) {
-	items := s.sorted()
-	if opt.Backup.Name != "" {
-		return s.fromBackup(opt.Backup, items, report)
-	}
-	var best *base
-	consider := func(b *base) {
-		if b != nil && (best == nil || cmp.Or(cmp.Compare(b.generation, best.generation),
-			cmp.Compare(b.cat.Applied(), best.cat.Applied())) > 0) {
-			best = b
-		}
-	}
-	for _, d := range s.dirs {
-		b, err := s.fromLog(d, items, report)
-		if err != nil {
-			report.note("the log of %s cannot be used: %s", d.name, text(err))
-			continue
-		}
-		consider(b)
-	}
-	for _, c := range archive.Candidates(items) {
-		if best != nil &&
-			cmp.Or(cmp.Compare(c.Generation, best.generation), cmp.Compare(c.To, best.cat.Applied())) <= 0 {
-			break // no other can reach further
-		}
-		b, err := s.fromCheckpoint(c, report)
-		if err != nil {
-			report.note("the checkpoint at %d cannot be used: %s", c.Index, text(err))
-			continue
-		}
-		consider(b)
-	}
-	if best == nil {
-		return nil, model.Errorf(model.CodeNotFound, op,
-			"there is no complete checkpoint of the catalog in these directories (%d pieces were seen); "+
-				"name the directories of more nodes, or a backup with --catalog", len(items))
-	}
-	return best, nil
 }
 
 // text returns an error without operation and code, for people.

@@ -1,11 +1,17 @@
 package recovery
 
 import (
+	"archive/tar"
+	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
@@ -63,11 +69,12 @@ func (r *Redone) Notice() string {
 // (GiveUpLog). It returns one Redone for each such log. Changes that clients have made since are not touched. It can be
 // interrupted and repeated; after an error some work is left.
 func Redo(ctx context.Context, cluster Cluster, fs vfs.FS) (out []Redone, err error) {
-	dirs, err := lostParts(fs)
-	if err != nil {
-		return nil, err
-	}
-	for _, dir := range dirs {
+	names, err := fs.List("quarantine")
+	for _, name := range names {
+		dir := path.Join("quarantine", name)
+		if !strings.HasPrefix(dir, keptPrefix) {
+			continue
+		}
 		part, partErr := readLostPart(fs, dir)
 		if model.CodeOf(partErr) == model.CodeNotFound {
 			continue // it was done before
@@ -146,30 +153,43 @@ func (r *redoing) redoAll(ctx context.Context) error {
 	return r.noRoom
 }
 
+// storeAll stores the files of all tars that are not done.
 func (r *redoing) storeAll(ctx context.Context) error {
-	kept, err := keptIn(r.fs, r.dir)
+	names, err := r.fs.List(r.dir)
+	r.waiting = nil
+	for _, name := range names {
+		if err == nil && strings.HasSuffix(name, keptSuffix) {
+			err = r.storeTar(ctx, path.Join(r.dir, name))
+		}
+	}
+	return err
+}
+
+// storeTar stores the files of one tar, and marks it as done if all of them fit.
+func (r *redoing) storeTar(ctx context.Context, name string) error {
+	tenant, unsure := strings.CutSuffix(strings.TrimSuffix(path.Base(name), keptSuffix), unsureSuffix)
+	file, err := r.fs.OpenReadOnly(name)
 	if err != nil {
 		return err
 	}
-	r.waiting = nil
-	for _, k := range kept {
-		before := len(r.waiting)
-		err := EachKept(r.fs, k.Name, func(f KeptFile) error {
-			return r.store(ctx, &messages.LostFile{Tenant: k.Tenant, Path: f.Path, Row: f.Row}, !k.Unsure,
-				func(req *model.PutRequest) error {
-					req.Body = f.Body
-					_, err := r.cluster.Put(ctx, req)
-					return err
-				})
-		})
-		if err == nil && len(r.waiting) == before {
-			err = finish(r.fs, k.Name)
+	defer file.Close() // it was only read
+	before := len(r.waiting)
+	err = eachInTar(file, name+" cannot be read", func(head *tar.Header, body *io.SectionReader) error {
+		f := &messages.LostFile{Tenant: tenant, Path: "/" + head.Name, Row: &messages.FileRow{}}
+		row, err := base64.StdEncoding.DecodeString(head.PAXRecords[paxRow])
+		if err = cmp.Or(err, proto.Unmarshal(row, f.Row)); err != nil {
+			return model.Errorf(model.CodeCorrupt, "read kept files", "%s in %s has no row: %w", f.Path, name, err)
 		}
-		if err != nil {
+		return r.store(ctx, f, !unsure, func(req *model.PutRequest) error {
+			req.Body = body
+			_, err := r.cluster.Put(ctx, req)
 			return err
-		}
+		})
+	})
+	if err != nil || len(r.waiting) > before {
+		return err
 	}
-	return nil
+	return finish(r.fs, name)
 }
 
 // now returns the cluster's present file at a path, or nil.
@@ -201,7 +221,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	again := r.gap.Store(f.Row, now, sure)
 	switch again {
 	case archive.Leave:
-		if !archive.Identical(now, f.Row.SizeBytes, f.Row.Crc32C, 1) {
+		if !archive.Identical(now, f.Row.SizeBytes, f.Row.Crc32C) {
 			return nil
 		}
 		if there, err := r.readable(ctx, f, now); err != nil || there {

@@ -157,7 +157,7 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 // file without content on this node, which may be the same file under another name.
 func (r *redoing) removeOne(ctx context.Context, f, renamed *messages.LostFile) error {
 	if slices.ContainsFunc(r.waiting,
-		func(w *messages.FileRow) bool { return archive.Identical(f.Row, w.SizeBytes, w.Crc32C, 1) }) {
+		func(w *messages.FileRow) bool { return archive.Identical(f.Row, w.SizeBytes, w.Crc32C) }) {
 		return nil
 	}
 	if renamed != nil {

@@ -23,24 +23,20 @@ type source struct {
 	states  []volume.State
 }
 
-// place is where a record is.
-type place struct {
-	dir    *source
-	volume model.VolumeID
-	at     volume.Placed
-	file   vfs.File // a file written by Export, instead of a volume
-}
+// piece reads one copy of a part of the archive, from a volume or from an exported file.
+type piece func() ([]byte, error)
 
 // sources has all directories, and the parts of the archive that were found in them.
 type sources struct {
-	op    string // name of the operation, for errors
-	dirs  []*source
-	items map[archive.Item][]place
-	files []vfs.File // files written by Export
+	op     string // name of the operation, for errors
+	dirs   []*source
+	items  map[archive.Item][]piece
+	files  []vfs.File // files written by Export
+	report Report
 }
 
 func openSources(opt Options) (*sources, error) {
-	s := &sources{op: op, items: make(map[archive.Item][]place)}
+	s := &sources{op: op, items: make(map[archive.Item][]piece)}
 	if len(opt.Dirs) == 0 {
 		return s, model.Errorf(model.CodeInvalidArgument, op, "no data directory is named")
 	}
@@ -117,37 +113,43 @@ func (s *sources) close() error {
 	return errors.Join(errs...)
 }
 
-// survey finds the parts of the archive by the names in their records, because there is no catalog yet.
-func (s *sources) survey(report *Report) {
+// survey finds the parts of the archive by the names in their records, because there is no catalog yet. It also
+// adds the parts in exported files.
+func (s *sources) survey(exports []Dir) error {
 	for _, d := range s.dirs {
 		for _, v := range d.states {
 			if v.Damage != "" {
-				report.note("%s: volume %d: %s", d.name, v.ID, v.Damage)
+				s.report.note("%s: volume %d: %s", d.name, v.ID, v.Damage)
 			}
 			if v.Tier != model.TierCritical || v.Broken {
 				continue
 			}
 			err := d.volumes.Walk(v.ID, 0, func(rec volume.Record, at volume.Placed) error {
-				if rec.Tenant != model.SystemTenant {
-					return nil
-				}
-				if item, ok := archive.Parse(rec.Path); ok {
-					s.items[item] = append(s.items[item], place{dir: d, volume: v.ID, at: at})
+				if item, ok := archive.Parse(rec.Path); ok && rec.Tenant == model.SystemTenant {
+					s.items[item] = append(s.items[item], func() ([]byte, error) {
+						return d.volumes.ReadBody(v.ID, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
+					})
 				}
 				return nil
 			})
 			if err != nil {
-				report.note("%s: %s", d.name, text(err))
+				s.report.note("%s: %s", d.name, text(err))
 			}
 		}
 	}
+	for _, from := range exports {
+		if err := s.addExport(from); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// read returns the content of a record from the first copy that is intact.
-func (s *sources) read(places []place) ([]byte, error) {
+// read returns a part of the archive from the first copy that is intact.
+func (s *sources) read(item archive.Item) ([]byte, error) {
 	var errs []error
-	for _, p := range places {
-		body, err := p.content()
+	for _, read := range s.items[item] {
+		body, err := read()
 		if err == nil {
 			return body, nil
 		}

@@ -1,16 +1,18 @@
 package simtest
 
 import (
+	"archive/tar"
+	"bytes"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -289,19 +291,22 @@ func TestStory_WhatAnOldMasterKnowsAloneIsKeptWhenItComesBack(t *testing.T) {
 }
 
 // requireKept wants files in the tars that a disk has.
-func (p *probe) requireKept(fs vfs.FS, paths []string) {
+func (p *probe) requireKept(fs *vfs.MemFS, paths []string) {
 	p.t.Helper()
-	kept, err := recovery.Kept(fs)
-	require.NoError(p.t, err)
 	found := make(map[string]string)
-	for _, k := range kept {
-		require.NoError(p.t, recovery.EachKept(fs, k.Name, func(f recovery.KeptFile) error {
-			content, err := io.ReadAll(f.Body)
+	for _, name := range fs.Names() {
+		if !strings.HasPrefix(name, "quarantine/replaced-") || !strings.HasSuffix(name, ".tar") {
+			continue
+		}
+		data, err := vfs.ReadFile(fs, name, 1<<30)
+		require.NoError(p.t, err)
+		in := tar.NewReader(bytes.NewReader(data))
+		for head, err := in.Next(); err != io.EOF; head, err = in.Next() {
 			require.NoError(p.t, err)
-			require.Equal(p.t, f.Row.Crc32C, crcOf(content))
-			found[f.Path], _ = p.story.values.find(crcOf(content), uint64(len(content)))
-			return nil
-		}))
+			content, err := io.ReadAll(in)
+			require.NoError(p.t, err)
+			found["/"+head.Name], _ = p.story.values.find(crcOf(content), uint64(len(content)))
+		}
 	}
 	for _, path := range paths {
 		require.Equal(p.t, "value of "+path, found[path], "it was acknowledged; kept are %v", found)

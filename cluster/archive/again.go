@@ -34,7 +34,7 @@ func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
 	switch untouched := now != nil && now.Version < g.Common; {
 	case kept.Version < min(g.Common, g.From): // Common may be greater than From
 		return Leave // the cluster had this version, so any difference is a client's later change
-	case Identical(now, kept.SizeBytes, kept.Crc32C, 1) && (!sure || !untouched || sameAttributes(now, kept)):
+	case Identical(now, kept.SizeBytes, kept.Crc32C) && (!sure || !untouched || sameAttributes(now, kept)):
 		return Leave
 	case untouched && sure:
 		return Replace

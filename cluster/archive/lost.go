@@ -38,10 +38,9 @@ func LostMeta(original string, part uint32) map[string]string {
 	return meta
 }
 
-// Identical reports whether an unknown record has the size and checksum of row, the file at its path (nil if none).
-// This happens when a client retried a put and both attempts were stored. A part of a larger file is never identical.
-func Identical(row *messages.FileRow, bytes uint64, crc, parts uint32) bool {
-	return row != nil && parts <= 1 && row.SizeBytes == bytes && row.Crc32C == crc
+// Identical reports whether row, which may be nil, has this size and checksum.
+func Identical(row *messages.FileRow, bytes uint64, crc uint32) bool {
+	return row != nil && row.SizeBytes == bytes && row.Crc32C == crc
 }
 
 // Extends reports whether a copy from before a recovery has more than the row of its volume describes. A copy of an

@@ -42,40 +42,31 @@ type Output struct {
 	Retire []Item
 }
 
-// point names a checkpoint.
-type point struct{ generation, index uint64 }
-
-func comparePoints(a, b point) int {
-	return cmp.Or(cmp.Compare(a.generation, b.generation), cmp.Compare(a.index, b.index))
+// compareCheckpoints orders checkpoints by age, the oldest first.
+func compareCheckpoints(a, b Item) int {
+	return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Of, b.Of))
 }
 
-// complete lists the checkpoints of which every part is there, the newest first.
-func complete(items []Item) (points []point) {
-	have := make(map[point]map[uint32]bool)
-	of := make(map[point]uint32)
+// whole returns the checkpoint that a part belongs to.
+func (i Item) whole() Item {
+	i.Part, i.Bytes = 0, 0
+	return i
+}
+
+// complete lists the checkpoints of which every part is there, the newest first. Each item must be listed once.
+func complete(items []Item) (points []Item) {
+	parts := make(map[Item]uint32)
 	for _, i := range items {
-		if i.Kind != Checkpoint {
-			continue
-		}
-		p := point{i.Generation, i.Index}
-		if have[p] == nil {
-			have[p], of[p] = make(map[uint32]bool), i.Of
-		}
-		if i.Of == of[p] {
-			have[p][i.Part] = true
+		if parts[i.whole()]++; i.Kind == Checkpoint && parts[i.whole()] == i.Of {
+			points = append(points, i.whole())
 		}
 	}
-	for p, parts := range have {
-		if len(parts) == int(of[p]) {
-			points = append(points, p)
-		}
-	}
-	slices.SortFunc(points, func(a, b point) int { return comparePoints(b, a) })
+	slices.SortFunc(points, func(a, b Item) int { return compareCheckpoints(b, a) })
 	return points
 }
 
-// follow returns the segments of a generation that continue a log index without a gap, and the last index they cover.
-func follow(items []Item, generation, from uint64) (segments []Item, to uint64) {
+// Follow returns the segments of a generation that continue a log index without a gap, and the last index they cover.
+func Follow(items []Item, generation, from uint64) (segments []Item, to uint64) {
 	for _, i := range items {
 		if i.Kind == Journal && i.Generation == generation && i.To > from {
 			segments = append(segments, i)
@@ -101,23 +92,23 @@ func follow(items []Item, generation, from uint64) (segments []Item, to uint64) 
 func Plan(in Input) Output {
 	points := complete(in.Items)
 	out := Output{Retire: retire(in, points)}
-	if len(points) == 0 || points[0].generation != in.Generation {
+	if len(points) == 0 || points[0].Generation != in.Generation {
 		out.Checkpoint = in.Under == 0
 		return out
 	}
-	out.Newest = points[0].index
+	out.Newest = points[0].Index
 	for _, i := range in.Items {
-		if i.Kind == Checkpoint && i.Generation == in.Generation && i.Index == out.Newest {
+		if i.whole() == points[0] {
 			out.Bytes += i.Bytes
 		}
 	}
-	segments, to := follow(in.Items, in.Generation, out.Newest)
+	segments, to := Follow(in.Items, in.Generation, out.Newest)
 	out.Journaled = to
 	for _, p := range points[:min(len(points), KeepCheckpoints)] {
-		if p.generation != in.Generation {
+		if p.Generation != in.Generation {
 			continue
 		}
-		if _, older := follow(in.Items, in.Generation, p.index); older < out.Newest && older >= in.Gone {
+		if _, older := Follow(in.Items, in.Generation, p.Index); older < out.Newest && older >= in.Gone {
 			out.Journaled = older
 		}
 	}
@@ -125,27 +116,23 @@ func Plan(in Input) Output {
 	for _, s := range segments {
 		bytes += s.Bytes
 	}
-	most := MaxSegments
-	if in.Segments > 0 {
-		most = in.Segments
-	}
+	most := cmp.Or(in.Segments, MaxSegments)
 	out.Checkpoint = in.Under == 0 &&
 		(to < in.Gone || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
 	return out
 }
 
 // retire returns the files that belong neither to the kept checkpoints nor to their journal.
-func retire(in Input, points []point) (out []Item) {
+func retire(in Input, points []Item) (out []Item) {
 	if len(points) == 0 {
 		return nil // without a complete checkpoint, a recovery may need any file
 	}
 	kept := points[:min(len(points), KeepCheckpoints)]
 	for _, i := range in.Items {
-		p := point{i.Generation, i.Index}
 		switch {
-		case i.Kind == Checkpoint && slices.Contains(kept, p):
+		case i.Kind == Checkpoint && slices.Contains(kept, i.whole()):
 		case i.Kind == Checkpoint && i.Generation == in.Generation && i.Index == in.Under && in.Under != 0:
-		case i.Kind == Checkpoint && comparePoints(p, kept[0]) > 0 && in.Under != 0:
+		case i.Kind == Checkpoint && compareCheckpoints(i, kept[0]) > 0 && in.Under != 0:
 			// Newer than the newest complete one, and not being written by us: left for the
 			// next pass, when nothing is under way.
 		case i.Kind == Journal && neededBy(kept, i):
@@ -162,11 +149,11 @@ func retire(in Input, points []point) (out []Item) {
 
 // neededBy reports whether a segment goes beyond a kept checkpoint of its generation,
 // or is of a generation that has none yet.
-func neededBy(kept []point, segment Item) bool {
-	if segment.Generation > kept[0].generation {
+func neededBy(kept []Item, segment Item) bool {
+	if segment.Generation > kept[0].Generation {
 		return true
 	}
-	return slices.ContainsFunc(kept, func(p point) bool {
-		return p.generation == segment.Generation && segment.To > p.index
+	return slices.ContainsFunc(kept, func(p Item) bool {
+		return p.Generation == segment.Generation && segment.To > p.Index
 	})
 }

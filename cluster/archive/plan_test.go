@@ -129,10 +129,12 @@ func TestCandidates_TheHighestGenerationThatGoesFurthestComesFirst(t *testing.T)
 		[]Item{journal(2, 101, 250), journal(2, 251, 260), journal(2, 301, 400), journal(1, 501, 900)})
 	got := Candidates(found)
 	assert.Equal(t, []Base{
-		{Generation: 2, Index: 100, Of: 1, Segments: []Item{journal(2, 101, 250), journal(2, 251, 260)}, To: 260},
-		{Generation: 2, Index: 200, Of: 1, Segments: []Item{journal(2, 101, 250), journal(2, 251, 260)}, To: 260},
-		{Generation: 1, Index: 500, Of: 1, Segments: []Item{journal(1, 501, 900)}, To: 900},
+		{Item{Kind: Checkpoint, Generation: 2, Index: 100, Of: 1}, 260},
+		{Item{Kind: Checkpoint, Generation: 2, Index: 200, Of: 1}, 260},
+		{Item{Kind: Checkpoint, Generation: 1, Index: 500, Of: 1}, 900},
 	}, got, "the one at 300 lacks a part, and what follows it follows nothing")
+	segments, _ := Follow(found, 2, 200)
+	assert.Equal(t, []Item{journal(2, 101, 250), journal(2, 251, 260)}, segments)
 	assert.Empty(t, Candidates(checkpoint(1, 100, 2, 0)))
 }
 

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"bytes"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
@@ -103,6 +104,21 @@ func (c *Catalog) Advance(index uint64) error {
 		defer c.End()
 	}
 	return c.passed(index)
+}
+
+// Resume continues a catalog that was loaded from the snapshot with this log index and state hash. It returns corrupt
+// if the rows have another hash.
+func (c *Catalog) Resume(index uint64, hash []byte) error {
+	switch {
+	case c.Err() != nil:
+		return c.Err()
+	case len(hash) > 0 && !bytes.Equal(hash, c.StateHash()):
+		return model.Errorf(model.CodeCorrupt, "load catalog",
+			"snapshot %d has the state hash %x, and its rows %x", index, hash, c.StateHash())
+	case c.applied < index: // the first snapshot of a data directory is empty
+		return c.Advance(index)
+	}
+	return nil
 }
 
 // checkIndex returns an error if an entry was applied before, or if the catalog has stopped.

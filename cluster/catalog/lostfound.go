@@ -219,7 +219,7 @@ func (c *Catalog) putFound(e entry, put *messages.PutFile) *messages.CommandResu
 
 // hasContent reports whether row, which may be nil, has the content of file in a verified copy.
 func (c *Catalog) hasContent(row *messages.FileRow, file *messages.FileAttributes) bool {
-	return archive.Identical(row, file.SizeBytes, file.Crc32C, 1) &&
+	return archive.Identical(row, file.SizeBytes, file.Crc32C) &&
 		!slices.ContainsFunc(c.Extents(row), func(x *messages.Extent) bool {
 			v := c.volumes[x.Volume].row
 			return ExtentState(v, x) != ExtentOK ||

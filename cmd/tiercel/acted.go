@@ -29,17 +29,7 @@ func (a *app) acted(dir string, node model.NodeID, verb, detail string, failed e
 	}
 }
 
-// recovered calls acted for each directory that a recovery changed, even if the recovery then failed.
-func (a *app) recovered(r *recovery.Report, applied, worker bool, failed error) {
-	switch {
-	case !applied:
-	case worker:
-		a.actedOn(r, "recover --worker", failed)
-	default:
-		a.actedOn(r, "recover", failed)
-	}
-}
-
+// actedOn calls acted for each directory that a recovery changed, even if the recovery then failed.
 func (a *app) actedOn(r *recovery.Report, verb string, failed error) {
 	for _, d := range r.Dirs {
 		if !r.Done && d.Aside == "" {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"os"
@@ -55,12 +56,10 @@ const raiseVersionHelp = "raise the cluster version despite upgrade.hold; no nod
 
 func (a *app) recoverCommand() *command {
 	var (
-		dirs            []string
-		catalog, output string
-		worker, discard bool
-		yes, raise      bool
-		export          string
-		imports         []string
+		opt                     = recovery.Options{Random: rand.Reader}
+		dirs, imports           []string
+		catalog, export, output string
+		worker                  bool
 	)
 	cmd := &command{
 		Use:   "recover --data-dir DIR [--data-dir DIR…] [--yes]",
@@ -74,11 +73,9 @@ func (a *app) recoverCommand() *command {
   tiercel recover --worker --data-dir /srv/d --yes`,
 		Args: wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
-			if err := recoverModes(worker, export, yes, imports, catalog); err != nil {
+			if err := recoverModes(worker, export, opt.Apply, imports, catalog); err != nil {
 				return err
 			}
-			opt := recovery.Options{DiscardLog: discard, Random: rand.Reader, Now: time.Now(), Apply: yes}
-			opt.RaiseVersion = raise
 			if err := addDirs(&opt, dirs); err != nil {
 				return err
 			}
@@ -92,14 +89,10 @@ func (a *app) recoverCommand() *command {
 				}
 				opt.Carried = append(opt.Carried, file)
 			}
-			report, failed := a.recoverOrJoin(opt, catalog, worker)
-			if report != nil {
-				a.recovered(report, opt.Apply, worker, failed)
-				if err := a.reportRecovery(report, output, failed == nil); err != nil {
-					return err
-				}
+			if worker {
+				return a.runRecovery("recover --worker", recovery.AsWorker, opt, "", output)
 			}
-			return failed
+			return a.runRecovery("recover", recovery.Recover, opt, catalog, output)
 		},
 	}
 	flags := cmd.Flags()
@@ -111,9 +104,9 @@ func (a *app) recoverCommand() *command {
 		"read pieces from this `FILE` of another machine; may be given several times")
 	flags.BoolVar(&worker, "worker", false,
 		"only make workers of the directories: the cluster goes on without their logs, or was recovered elsewhere")
-	flags.BoolVar(&discard, "discard-log", false, "set a log aside although it can be read to its end")
-	flags.BoolVar(&yes, "yes", false, "confirm that every node of the cluster is stopped, and recover")
-	flags.BoolVar(&raise, "raise-version", false, raiseVersionHelp)
+	flags.BoolVar(&opt.DiscardLog, "discard-log", false, "set a log aside although it can be read to its end")
+	flags.BoolVar(&opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")
+	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)
 	addOutput(flags, &output)
 	return cmd
 }
@@ -153,18 +146,22 @@ func recoverModes(worker bool, export string, yes bool, imports []string, catalo
 	return nil
 }
 
-func (a *app) recoverOrJoin(opt recovery.Options, catalog string, worker bool) (*recovery.Report, error) {
-	if worker {
-		return recovery.AsWorker(opt)
-	}
-	if catalog != "" {
-		file, err := backupFile("recover", catalog)
-		if err != nil {
-			return nil, err
+// runRecovery calls run, with the named backup if there is one. It writes the audit logs and prints the report.
+func (a *app) runRecovery(
+	verb string, run func(recovery.Options) (*recovery.Report, error), opt recovery.Options, backup, output string,
+) (err error) {
+	if backup != "" {
+		if opt.Backup, err = backupFile(verb, backup); err != nil {
+			return err
 		}
-		opt.Backup = file
 	}
-	return recovery.Recover(opt)
+	opt.Now = time.Now()
+	report, err := run(opt)
+	if report == nil {
+		return err
+	}
+	a.actedOn(report, verb, err)
+	return cmp.Or(a.reportRecovery(report, output, err == nil), err)
 }
 
 // exportPieces writes the pieces of checkpoint and journal to a file.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
@@ -14,11 +13,8 @@ import (
 )
 
 func (a *app) restoreCommand() *command {
-	var (
-		dir, output string
-		generation  uint64
-		raise       bool
-	)
+	var dir, output string
+	opt := recovery.Options{Random: rand.Reader}
 	cmd := &command{
 		Use:   "restore FILE --data-dir DIR",
 		Short: "Make a new node from a backup of the catalog",
@@ -52,38 +48,26 @@ afterwards.`,
   tiercel restore catalog.backup --data-dir /srv/tiercel && tiercel server --data-dir /srv/tiercel`,
 		Args: wantArgs(1, 1, "one FILE"),
 		RunE: func(_ *command, args []string) error {
-			file, err := backupFile("restore", args[0])
-			if err != nil {
-				return err
-			}
 			_, missing := os.Stat(dir)
 			fs, err := vfs.NewDirFS(dir)
 			if err != nil {
 				return err
 			}
-			report, err := recovery.Restore(recovery.Options{
-				Dirs: []recovery.Dir{{Name: dir, FS: fs}}, Backup: file, Generation: generation, Random: rand.Reader,
-				Now: time.Now(), RaiseVersion: raise,
-			})
-			if err != nil {
-				if os.IsNotExist(missing) {
-					_ = os.Remove(dir) // it was made here; if something is in it, it stays
-				}
-				return err
+			opt.Dirs = []recovery.Dir{{Name: dir, FS: fs}}
+			err = a.runRecovery("restore", recovery.Restore, opt, args[0], output)
+			if err == nil && output != "json" {
+				_, err = fmt.Fprintln(a.stdout, restoreWarning)
+			} else if err != nil && os.IsNotExist(missing) {
+				_ = os.Remove(dir) // it was made here; if something is in it, it stays
 			}
-			a.actedOn(report, "restore", nil)
-			if err := a.reportRecovery(report, output, true); err != nil || output == "json" {
-				return err
-			}
-			_, err = fmt.Fprintln(a.stdout, restoreWarning)
 			return err
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the new node, empty or absent")
-	flags.Uint64Var(&generation, "generation", 0,
+	flags.Uint64Var(&opt.Generation, "generation", 0,
 		"`N`, if workers have seen a higher generation than the backup's next")
-	flags.BoolVar(&raise, "raise-version", false, raiseVersionHelp)
+	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)
 	addOutput(flags, &output)
 	return cmd
 }

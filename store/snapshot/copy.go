@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
+	"tiercel/store/kv"
 	"tiercel/store/vfs"
 )
 
@@ -65,6 +66,12 @@ func WritePiece(fsys vfs.FS, index, offset uint64, data []byte) error {
 		return files.Unavailable(err, op, "%s cannot be written at byte %d", name, offset)
 	}
 	return nil
+}
+
+// LoadPieces is Load for the file that WritePiece has written. It removes that file.
+func LoadPieces(fsys vfs.FS, index uint64, fn func([]kv.Pair) error) (Meta, error) {
+	defer func() { _ = fsys.Remove(fetchedName(index)) }() // otherwise the next start removes it
+	return loadFile(fsys, fetchedName(index), index, fn)
 }
 
 // Adopt verifies a fetched snapshot and durably moves it into snapshots/. If it is damaged, Adopt returns corrupt and

@@ -34,14 +34,14 @@ type Config struct {
 type Archive struct {
 	cfg Config
 	propose.Proposer
-	number  uint64 // of the newest request
-	cluster *messages.ClusterRow
-	items   map[string]rules.Item // by path, as the rows have them
-	listed  bool
+	number    uint64 // of the newest request
+	clusterID string
+	items     map[string]rules.Item // by path, as the rows have them
+	listed    bool
 
 	task    *task          // lists the archive or extends the journal; nil: neither is under way
 	check   *checkpointing // runs beside task; nil: none
-	read    *journalRead   // the newest read of the log
+	applied uint64         // index of the log at the newest read
 	gone    uint64         // the log is known to have been truncated up to here
 	covers  uint64         // the archive is complete up to this log index
 	coverAt time.Time      // when the archive was last up to date
@@ -55,9 +55,10 @@ type Archive struct {
 // task is a piece of work in progress.
 type task struct {
 	what   string
-	since  time.Time // of its newest step
-	number uint64    // of its newest request to the catalog or the log
-	write  *fileWrite
+	since  time.Time                               // of its newest step
+	number uint64                                  // of the request that it waits for; 0: none
+	then   func(*runtime.Context, messages.Headed) // handles the reply
+	writes bool                                    // it has begun to write a file
 }
 
 // stepTimeout is the timeout of one step. After it, the task starts over.
@@ -82,20 +83,10 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onDue(ctx)
 	case *messages.JournalCovers:
 		a.onWanted(ctx, m)
-	case *messages.LookupReply:
-		a.onListed(ctx, m)
-	case *messages.ReadLogReply:
-		a.onLogRead(ctx, m)
 	case *messages.SnapshotAdvanced:
 		a.onSnapshotAdvanced(ctx)
 	case *messages.SnapshotTaken:
 		a.onSnapshot(ctx, m)
-	case *messages.FetchSnapshotReply:
-		a.onPiece(ctx, m)
-	case *messages.BeginReply:
-		a.onBegun(ctx, m)
-	case *messages.AppendRecordsReply:
-		a.onAppended(ctx, m)
 	case *messages.CommitReply:
 		a.OnOutcomes(ctx, m)
 	case *messages.PrepareBackup:
@@ -106,6 +97,8 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onBackupIndex(ctx, m)
 	case *messages.DescribeArchive:
 		a.onDescribe(ctx, m)
+	case messages.Headed:
+		a.onReply(ctx, m)
 	}
 }
 
@@ -158,7 +151,7 @@ const wantedTimeout = 3 * time.Second
 func (a *Archive) onWanted(ctx *runtime.Context, m *messages.JournalCovers) {
 	switch t := a.task; {
 	case a.cfg.Every <= 0 || a.covers >= m.Index:
-	case t != nil && t.write != nil && ctx.Now().Sub(t.since) > wantedTimeout:
+	case t != nil && t.writes && ctx.Now().Sub(t.since) > wantedTimeout:
 		a.fail(ctx, t, "it got no answer in time") // its volume may have been sealed
 	case t != nil:
 	case a.listed:
@@ -166,11 +159,6 @@ func (a *Archive) onWanted(ctx *runtime.Context, m *messages.JournalCovers) {
 	case a.failure != "":
 		a.list(ctx, "")
 	}
-}
-
-func (a *Archive) begin(ctx *runtime.Context, what string) *task {
-	a.task = &task{what: what, since: ctx.Now()}
-	return a.task
 }
 
 // tasks returns the tasks under way.
@@ -182,6 +170,29 @@ func (a *Archive) tasks() (out []*task) {
 		out = append(out, &a.check.task)
 	}
 	return out
+}
+
+// await returns the header of a task's next request, and registers then for its reply.
+func await[R messages.Headed](
+	a *Archive, ctx *runtime.Context, t *task, then func(*runtime.Context, R),
+) *messages.Header {
+	a.number++
+	t.number, t.since = a.number, ctx.Now()
+	t.then = func(ctx *runtime.Context, m messages.Headed) {
+		if reply, ok := m.(R); ok {
+			t.number = 0
+			then(ctx, reply)
+		}
+	}
+	return &messages.Header{Request: a.number}
+}
+
+func (a *Archive) onReply(ctx *runtime.Context, m messages.Headed) {
+	for _, t := range a.tasks() {
+		if t.number != 0 && t.number == m.GetHeader().GetRequest() {
+			t.then(ctx, m)
+		}
+	}
 }
 
 // fail gives a task up. The next round reads the rows of the archive again.
@@ -200,14 +211,12 @@ func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
 
 // list reads the rows of the system's tenant, page by page.
 func (a *Archive) list(ctx *runtime.Context, after string) {
-	a.begin(ctx, "list the archive")
+	a.task = &task{what: "list the archive"}
 	if after == "" {
 		clear(a.items)
 	}
-	a.number++
-	a.task.number = a.number
 	ctx.Request(ctx.Runtime().Local(a.cfg.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: a.number},
+		Header: await(a, ctx, a.task, a.onListed),
 		Items: []*messages.LookupItem{
 			{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{OpenVolumesOnly: true}}},
 			{Kind: &messages.LookupItem_List{List: &messages.List{
@@ -218,17 +227,17 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 }
 
 func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
-	if a.task == nil || m.Header.GetRequest() != a.task.number || len(m.Answers) != 2 {
+	if len(m.Answers) != 2 {
 		return
 	}
-	status, page := m.Answers[0].GetStatus(), m.Answers[1].GetList()
-	a.cluster = status.GetCluster()
+	cluster, page := m.Answers[0].GetStatus().GetCluster(), m.Answers[1].GetList()
 	// Until this master's epoch is in the log, the rows may be outdated.
-	if page == nil || page.Error != nil || a.cluster.GetTerm() != a.cfg.Term ||
-		a.cluster.GetGeneration() != a.cfg.Generation {
+	if page == nil || page.Error != nil || cluster.GetTerm() != a.cfg.Term ||
+		cluster.GetGeneration() != a.cfg.Generation {
 		a.task = nil
 		return
 	}
+	a.clusterID = cluster.ClusterId
 	for _, f := range page.Files {
 		if item, ok := rules.Parse(f.Path); ok {
 			item.Bytes = f.Row.GetSizeBytes()
@@ -307,7 +316,7 @@ func (a *Archive) onDescribe(ctx *runtime.Context, m *messages.DescribeArchive) 
 	r := &messages.DescribeArchiveReply{
 		Header: messages.ReplyHeader(m.Header), JournalIndex: a.covers, IntervalMs: a.cfg.Every.Milliseconds(),
 		Failure: cmp.Or(a.failure, a.checkFailure),
-		LagMs:   ctx.Now().Sub(a.coverAt).Milliseconds(), Applied: a.read.seen(),
+		LagMs:   ctx.Now().Sub(a.coverAt).Milliseconds(), Applied: a.applied,
 	}
 	plan := a.plan()
 	r.CheckpointIndex, r.CheckpointBytes = plan.Newest, plan.Bytes

@@ -45,20 +45,14 @@ func (a *Archive) onSnapshot(ctx *runtime.Context, m *messages.SnapshotTaken) {
 }
 
 func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
-	a.number++
-	c.number = a.number
-	c.since = ctx.Now()
 	ctx.Request(ctx.Runtime().Local(a.cfg.CatalogPath), &messages.FetchSnapshot{
-		Header: &messages.Header{Request: c.number}, Index: c.index, Offset: c.offset,
+		Header: await(a, ctx, &c.task, a.onPiece), Index: c.index, Offset: c.offset,
 	})
 }
 
 // onPiece collects pieces of the snapshot, and writes each complete part.
 func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
 	c := a.check
-	if c == nil || m.Header.GetRequest() != c.number || m.Offset != c.offset {
-		return
-	}
 	if m.Error != nil || len(m.Data) == 0 || m.TotalBytes == 0 {
 		a.fail(ctx, &c.task, "snapshot "+m.Error.GetMessage())
 		return

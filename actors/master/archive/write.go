@@ -10,108 +10,75 @@ import (
 	"tiercel/messages"
 )
 
-// fileWrite is an archive file being written. It takes the normal write path: get a tier 1 volume, append to all
-// members, commit to the log. The record includes its path, so a recovery finds it without the log.
-type fileWrite struct {
-	task     *task
-	item     rules.Item
-	body     []byte
-	number   uint64 // of the grant and of the record
-	replicas []string
-	then     func(*runtime.Context)
-}
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (a *Archive) writeFile(
-	ctx *runtime.Context, task *task, item rules.Item, body []byte, then func(*runtime.Context),
-) {
-	a.number++
-	item.Bytes = uint64(len(body))
-	task.write = &fileWrite{task: task, item: item, body: body, number: a.number, then: then}
-	task.since = ctx.Now()
+// writeFile writes a file of the archive, and calls then if it succeeds. It takes the normal write path: get a tier 1
+// volume, append to all members, commit to the log. The record includes its path, so a recovery finds it without the
+// log.
+func (a *Archive) writeFile(ctx *runtime.Context, t *task, item rules.Item, body []byte, then func(*runtime.Context)) {
+	t.writes, item.Bytes = true, uint64(len(body))
+	header := await(a, ctx, t, func(ctx *runtime.Context, m *messages.BeginReply) {
+		a.appendFile(ctx, t, m.Grants[0], item, body, then)
+	})
 	ctx.Request(ctx.Runtime().Local(a.cfg.CoordinatorPath), &messages.Begin{
-		Header: &messages.Header{Request: a.number},
+		Header: header,
 		Items: []*messages.BeginItem{{
-			Item: a.number, Tier: uint32(model.TierCritical), Bytes: uint64(len(body)), Tenant: model.SystemTenant,
+			Item: header.Request, Tier: uint32(model.TierCritical), Bytes: item.Bytes, Tenant: model.SystemTenant,
 			Reserved: true, Archive: true,
 		}},
 	})
 }
 
-// writing returns the write in progress if it has this number, and nil otherwise.
-func (a *Archive) writing(number uint64) *fileWrite {
-	for _, t := range a.tasks() {
-		if t.write != nil && t.write.number == number {
-			return t.write
-		}
+// appendFile commits the record only if every member has fsynced it, because the archive is needed exactly when disks
+// are lost.
+func (a *Archive) appendFile(
+	ctx *runtime.Context, t *task, g *messages.BeginGrant, item rules.Item, body []byte, then func(*runtime.Context),
+) {
+	if g.Error != nil {
+		a.fail(ctx, t, g.Error.Message)
+		return
 	}
-	return nil
+	header := await(a, ctx, t, func(ctx *runtime.Context, m *messages.AppendRecordsReply) {
+		for _, done := range m.Items {
+			lacks := func(node string) bool { return !slices.Contains(done.DurableOn, node) }
+			switch {
+			case done.Error != nil:
+				a.fail(ctx, t, done.Error.Message)
+			case !done.Durable || slices.ContainsFunc(g.Members, lacks):
+				a.fail(ctx, t, "not every replica of the volume has it on disk")
+			default:
+				a.commitFile(ctx, t, done.Extent, item, crc32.Checksum(body, castagnoli), then)
+			}
+		}
+	})
+	ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), a.cfg.VolumePath(g.Volume, g.Generation)),
+		&messages.AppendRecords{
+			Header: header, Volume: g.Volume, Generation: g.Generation,
+			Items: []*messages.AppendItem{{
+				Item: g.Item, Tenant: model.SystemTenant, Path: item.Path(), Sequence: a.cfg.Generation,
+				Part: item.Part, Parts: item.Of, Body: body,
+			}},
+		})
 }
 
-func (a *Archive) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
-	for _, g := range m.Grants {
-		w := a.writing(g.Item)
-		if w == nil {
-			continue
-		}
-		if g.Error != nil {
-			a.fail(ctx, w.task, g.Error.Message)
-			continue
-		}
-		w.replicas = g.Members
-		w.task.since = ctx.Now()
-		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), a.cfg.VolumePath(g.Volume, g.Generation)),
-			&messages.AppendRecords{
-				Header: &messages.Header{Request: w.number}, Volume: g.Volume, Generation: g.Generation,
-				Items: []*messages.AppendItem{{
-					Item: w.number, Tenant: model.SystemTenant, Path: w.item.Path(), Sequence: a.cfg.Generation,
-					Part: w.item.Part, Parts: w.item.Of, Body: w.body,
-				}},
-			})
-	}
-}
-
-// onAppended commits a record only if every member has fsynced it, because the archive is needed exactly when disks are
-// lost.
-func (a *Archive) onAppended(ctx *runtime.Context, m *messages.AppendRecordsReply) {
-	for _, item := range m.Items {
-		w := a.writing(item.Item)
-		if w == nil {
-			continue
-		}
-		switch {
-		case item.Error != nil:
-			a.fail(ctx, w.task, item.Error.Message)
-			continue
-		case !item.Durable ||
-			slices.ContainsFunc(w.replicas, func(node string) bool { return !slices.Contains(item.DurableOn, node) }):
-			a.fail(ctx, w.task, "not every replica of the volume has it on disk")
-			continue
-		}
-		a.commitFile(ctx, w, item.Extent)
-	}
-}
-
-func (a *Archive) commitFile(ctx *runtime.Context, w *fileWrite, extent *messages.Extent) {
-	w.task.since = ctx.Now()
+func (a *Archive) commitFile(
+	ctx *runtime.Context, t *task, extent *messages.Extent, item rules.Item, crc uint32, then func(*runtime.Context),
+) {
+	t.since = ctx.Now()
 	a.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 		File: &messages.FileAttributes{
-			Tenant: model.SystemTenant, Path: w.item.Path(), Tier: uint32(model.TierCritical),
-			TierAsked: uint32(model.TierCritical),
-			SizeBytes: uint64(len(w.body)), Crc32C: crc32.Checksum(w.body, castagnoli),
+			Tenant: model.SystemTenant, Path: item.Path(), Tier: uint32(model.TierCritical),
+			TierAsked: uint32(model.TierCritical), SizeBytes: item.Bytes, Crc32C: crc,
 		},
 		Extents: []*messages.Extent{extent},
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if a.writing(w.number) == nil {
-			return // given up meanwhile
+		switch {
+		case !slices.Contains(a.tasks(), t): // given up meanwhile
+		case o.Dropped || o.Result.Err("commit") != nil:
+			a.fail(ctx, t, "the log did not accept it: "+o.Result.GetMessage())
+		default:
+			a.items[item.Path()] = item
+			then(ctx)
 		}
-		if err := o.Result.Err("commit"); err != nil || o.Dropped {
-			a.fail(ctx, w.task, "the log did not accept it: "+o.Result.GetMessage())
-			return
-		}
-		a.items[w.item.Path()] = w.item
-		w.task.write = nil
-		w.then(ctx)
 	})
 }

@@ -1,7 +1,6 @@
 package fsck
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -119,17 +118,8 @@ func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
 		return meta, err
 	}
 	cat := catalog.New(ix)
-	if err := cat.Err(); err != nil {
+	if err := cat.Resume(meta.Index, meta.StateHash); err != nil {
 		return meta, err
-	}
-	if len(meta.StateHash) > 0 && !bytes.Equal(meta.StateHash, cat.StateHash()) {
-		return meta, model.Errorf(model.CodeCorrupt, op,
-			"snapshot %d has the state hash %x, and its rows %x", index, meta.StateHash, cat.StateHash())
-	}
-	if cat.Applied() < meta.Index {
-		if err := cat.Advance(meta.Index); err != nil {
-			return meta, err
-		}
 	}
 	c.index, c.catalog = ix, cat
 	return meta, nil
@@ -204,13 +194,13 @@ func (c *check) lastToApply(meta snapshot.Meta, rec *wal.Recovery) (uint64, erro
 }
 
 func (c *check) applyOne(e *wal.Entry) error {
-	if raftpb.EntryType(e.Kind) != raftpb.EntryNormal || len(e.Data) == 0 {
+	cmd, err := (&messages.LogEntry{Index: e.Index, Kind: uint32(e.Kind), Data: e.Data}).Command()
+	if err != nil {
+		return err
+	}
+	if cmd == nil {
 		return c.catalog.Advance(e.Index)
 	}
-	cmd := &messages.Command{}
-	if err := proto.Unmarshal(e.Data, cmd); err != nil {
-		return model.Errorf(model.CodeCorrupt, op, "entry %d is not a command: %w", e.Index, err)
-	}
-	_, err := c.catalog.Apply(e.Index, cmd)
+	_, err = c.catalog.Apply(e.Index, cmd)
 	return err
 }
