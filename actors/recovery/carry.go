@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"archive/tar"
-	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -18,39 +17,34 @@ import (
 // machine (Options.Carried). It changes nothing, and returns the number of parts.
 func Export(opt Options, w io.Writer) (count int, err error) {
 	opt.DiscardLog = true // nothing is discarded here
-	s, err := openSources(opt)
-	defer func() { err = errors.Join(err, s.close()) }()
-	if err == nil {
-		err = s.survey(nil)
-	}
-	if err != nil {
-		return 0, err
-	}
-	out := tar.NewWriter(w)
+	_, err = withSources(opt, func(s *sources) error {
+		s.survey()
+		if count, err = s.export(tar.NewWriter(w)); err != nil {
+			return model.Errorf(model.CodeUnavailable, op, "the pieces cannot be written: %w", err)
+		}
+		return nil
+	})
+	return count, err
+}
+
+func (s *sources) export(out *tar.Writer) (count int, err error) {
 	for _, item := range s.sorted() {
 		body, err := s.read(item)
 		if err != nil {
 			continue // another machine may have an intact copy
 		}
-		err = out.WriteHeader(&tar.Header{
+		head := &tar.Header{
 			Name: strings.TrimPrefix(item.Path(), "/"), Mode: 0o600, Size: int64(len(body)), Format: tar.FormatPAX,
-		})
-		if err == nil {
-			_, err = out.Write(body)
 		}
-		if err != nil {
-			return count, carryError(err)
+		if err := out.WriteHeader(head); err != nil {
+			return count, err
+		}
+		if _, err := out.Write(body); err != nil {
+			return count, err
 		}
 		count++
 	}
-	if err := out.Close(); err != nil {
-		return count, carryError(err)
-	}
-	return count, nil
-}
-
-func carryError(err error) error {
-	return model.Errorf(model.CodeUnavailable, op, "the pieces cannot be written: %w", err)
+	return count, out.Close()
 }
 
 // sorted returns the parts of the archive in the order of their paths.
@@ -66,7 +60,7 @@ func (s *sources) addExport(from Dir) error {
 	if err != nil {
 		return model.Errorf(model.CodeNotFound, op, "%s cannot be read: %w", from.Name, err)
 	}
-	s.files = append(s.files, f)
+	s.opened = append(s.opened, f)
 	return eachInTar(f, from.Name+" is not an export of `tiercel recover`, or is cut off",
 		func(head *tar.Header, body *io.SectionReader) error {
 			if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {

@@ -3,7 +3,6 @@ package recovery
 import (
 	"archive/tar"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -207,18 +206,8 @@ func (k *fileSaver) moved(e *messages.Extent) bool {
 }
 
 // tenant keeps the files of one tenant. If there are none, it creates no tar.
-func (k *fileSaver) tenant(name string, from uint64) (err error) {
-	tarName := path.Join(k.dir, name)
-	if k.unsure {
-		tarName += unsureSuffix
-	}
-	var file *pendingFile
-	var out *tar.Writer
-	defer func() {
-		if out != nil {
-			err = file.finish(errors.Join(err, out.Close()))
-		}
-	}()
+func (k *fileSaver) tenant(name string, from uint64) error {
+	var kept []*messages.ListedFile
 	for after, more := "", true; more; more = after != "" {
 		var files []*messages.ListedFile
 		files, _, after = k.cat.List(name, "", "", after, model.MaxListLimit)
@@ -235,18 +224,24 @@ func (k *fileSaver) tenant(name string, from uint64) (err error) {
 				k.part.Away = append(k.part.Away, away)
 				continue
 			}
-			if out == nil {
-				if file, err = createPending(k.fs, tarName+keptSuffix); err != nil {
-					return err
-				}
-				out = tar.NewWriter(io.NewOffsetWriter(file, 0))
-			}
+			kept = append(kept, f)
+		}
+	}
+	if len(kept) == 0 {
+		return nil
+	}
+	if k.unsure {
+		name += unsureSuffix
+	}
+	return writeFile(k.fs, path.Join(k.dir, name+keptSuffix), func(w io.Writer) error {
+		out := tar.NewWriter(w)
+		for _, f := range kept {
 			if err := k.file(out, f); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
+		return out.Close()
+	})
 }
 
 func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {

@@ -2,40 +2,27 @@ package recovery
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 )
 
-// intact is a directory with a log on which its node could start.
-type intact struct {
-	*source
-	end *LogEnd
-}
-
-// intactLogs returns the directories with such a log.
-func (s *sources) intactLogs() (found []intact) {
+// refuseIntact returns an error if a node could start on its log, because another command would lose less.
+func (s *sources) refuseIntact(worker bool) error {
+	var logs []*source
 	for _, d := range s.dirs {
 		if d.node.Joined && !d.node.HeldLog {
 			continue // it never was a member
 		}
 		if end, err := ReadLog(op, d.dir.FS, d.node, true); err == nil && len(end.Conf.Voters) > 0 {
-			found = append(found, intact{d, end})
+			d.end = logconf.End{Self: d.node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
+			logs = append(logs, d)
 		}
 	}
-	return found
-}
-
-// refuseIntact returns an error if a log is intact, because another command would lose less.
-func (s *sources) refuseIntact(worker bool) error {
-	logs := s.intactLogs()
-	var left []intact // logs whose node has not seen a higher generation
-	for _, d := range logs {
-		if d.node.SupersededBy == 0 {
-			left = append(left, d)
-		}
-	}
+	// These nodes have not seen a higher generation.
+	left := slices.DeleteFunc(slices.Clone(logs), func(d *source) bool { return d.node.SupersededBy != 0 })
 	switch {
 	case worker && len(left) > 0:
 		return model.Errorf(model.CodeConflict, op,
@@ -55,10 +42,15 @@ func (s *sources) refuseIntact(worker bool) error {
 }
 
 // refuseRecovery returns the error of a recovery that is not needed, with what to do instead.
-func refuseRecovery(logs []intact) error {
-	ends := make([]logconf.End, 0, len(logs))
+func refuseRecovery(logs []*source) error {
+	var ends []logconf.End
+	var names []string
 	for _, d := range logs {
-		ends = append(ends, logconf.End{Self: d.node.RaftID, Term: d.end.Term, Last: d.end.Last, Conf: d.end.Conf})
+		ends, names = append(ends, d.end), append(names, fmt.Sprintf("%s (%s)", d.name, d.id))
+	}
+	subject := "the log of " + names[0] + " is"
+	if len(names) > 1 {
+		subject = "the logs of " + strings.Join(names, ", ") + " are"
 	}
 	s := logconf.Summarize(ends)
 	if s.Majority {
@@ -66,7 +58,7 @@ func refuseRecovery(logs []intact) error {
 			"there is nothing to recover: %s intact, and with that %d of %d voters, enough for a majority. "+
 				"Start these nodes as before: "+
 				"the cluster continues with all its data. --discard-log recovers anyway, but only from the journal",
-			logsOf(logs), s.Voting, s.Voters)
+			subject, s.Voting, s.Voters)
 	}
 	best := logs[s.Furthest]
 	if !logconf.Contains(best.end.Conf, best.node.RaftID) {
@@ -81,17 +73,5 @@ func refuseRecovery(logs []intact) error {
 			"If not, there are two ways. `tiercel takeover --data-dir %s` keeps every change of that log, "+
 			"the most complete of these, but gives up the other voters and the data that only they hold. "+
 			"--discard-log keeps the volumes of all named directories, but only the changes that were journaled",
-		logsOf(logs), s.Voting, s.Voters, best.name)
-}
-
-// logsOf returns the beginning of a sentence about these logs.
-func logsOf(logs []intact) string {
-	all := make([]string, 0, len(logs))
-	for _, d := range logs {
-		all = append(all, fmt.Sprintf("%s (%s)", d.name, d.id))
-	}
-	if len(all) == 1 {
-		return "the log of " + all[0] + " is"
-	}
-	return "the logs of " + strings.Join(all, ", ") + " are"
+		subject, s.Voting, s.Voters, best.name)
 }

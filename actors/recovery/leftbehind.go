@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -38,28 +39,48 @@ func LeftBehind(op string, fs vfs.FS, raftID uint64, gone []uint64) (*Left, erro
 			self = node
 		}
 	}
-	held, short := make(map[uint64]uint64), make(map[uint64]bool)
-	for _, row := range b.cat.Volumes() {
+	left, _ := countBeyond(b.cat, func(row *messages.VolumeRow) uint64 {
 		elsewhere := func(m *messages.VolumeMember) bool { return m.Node != self && !lost[m.Node] }
-		if row.State == messages.VolumeState_RETIRING || row.LiveBytes <= 0 || len(row.Members) == 0 ||
-			slices.ContainsFunc(row.Members, elsewhere) {
-			continue
+		switch {
+		case row.State == messages.VolumeState_RETIRING || row.LiveBytes <= 0 || len(row.Members) == 0 ||
+			slices.ContainsFunc(row.Members, elsewhere):
+			return math.MaxUint64
+		case row.MemberOn(self) != nil:
+			return volume.Size(fs, model.Tier(row.Tier), model.VolumeID(row.Id))
 		}
-		if row.MemberOn(self) != nil {
-			held[row.Id] = volume.Size(fs, model.Tier(row.Tier), model.VolumeID(row.Id))
-		}
-		if held[row.Id] < max(row.CommittedEnd, row.SealedEnd) {
+		return 0
+	})
+	return left, nil
+}
+
+// countBeyond counts the content beyond the available end of each volume, and returns the first paths that it affects.
+func countBeyond(cat *catalog.Catalog, available func(*messages.VolumeRow) uint64) (left *Left, paths []string) {
+	ends, short, affected := make(map[uint64]uint64), make(map[uint64]bool), make(map[uint64]bool)
+	for _, row := range cat.Volumes() {
+		if ends[row.Id] = available(row); ends[row.Id] < max(row.CommittedEnd, row.SealedEnd) {
 			short[row.Id] = true
 		}
 	}
-	left, volumes := &Left{}, make(map[uint64]bool)
-	eachBeyond(b.cat, short, held, func(n *messages.NamedExtent, newFile bool) {
-		volumes[n.Extent.Volume] = true
-		left.Bytes += n.Extent.RecordBytes
-		if newFile {
-			left.Files++
+	left = &Left{}
+	last, next := "", ""
+	for more := len(short) > 0; more; more = next != "" {
+		var found []*messages.NamedExtent
+		found, next = cat.Named(short, next, 4096)
+		for _, n := range found {
+			if n.Extent.Offset+n.Extent.RecordBytes <= ends[n.Extent.Volume] {
+				continue
+			}
+			affected[n.Extent.Volume] = true
+			left.Bytes += n.Extent.RecordBytes
+			file := n.Tenant + "\x00" + n.Path
+			if n.Upload == 0 && n.Tenant != model.SystemTenant && file != last {
+				if left.Files++; len(paths) < maxMissing {
+					paths = append(paths, n.Path)
+				}
+			}
+			last = file
 		}
-	})
-	left.Volumes = len(volumes)
-	return left, nil
+	}
+	left.Volumes = len(affected)
+	return left, paths
 }

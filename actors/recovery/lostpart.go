@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"math"
 	"path"
@@ -15,6 +16,25 @@ import (
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
+
+// The files that only a given-up log knows are kept in one tar for each tenant.
+const (
+	keptPrefix    = "quarantine/replaced-" // then Raft id and log index: replaced-<id>-<index>/
+	keptSuffix    = ".tar"
+	unsureSuffix  = "+unsure" // follows the tenant if the files may not have been committed; tenants have no plus
+	storedSuffix  = ".stored" // marks a tar or list that is done; it stays for people who want to compare
+	pendingSuffix = ".part"
+	// paxRow is the tar record with the row of a kept file, without extents, as protobuf in base64.
+	paxRow = "TIERCEL.row"
+)
+
+// rename durably renames a file within its directory.
+func rename(fs vfs.FS, from, to string) error {
+	if err := fs.Rename(from, to); err != nil {
+		return err
+	}
+	return fs.SyncDir(path.Dir(to))
+}
 
 // lostPartFile is the list next to the tars of kept files: a messages.LostPart, followed by its crc32c.
 const lostPartFile = "lost-part"
@@ -31,18 +51,27 @@ func writeLostPart(fs vfs.FS, dir string, part *messages.LostPart) error {
 	if err != nil {
 		return err
 	}
-	data = binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli))
-	return writeFile(fs, path.Join(dir, lostPartFile), data)
+	return writeFile(fs, path.Join(dir, lostPartFile), func(w io.Writer) error {
+		_, err := w.Write(binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli)))
+		return err
+	})
 }
 
-// writeFile writes a file that is either complete and durable, or not there.
-func writeFile(fs vfs.FS, name string, data []byte) error {
-	f, err := createPending(fs, name)
+// writeFile creates a file with the output of write. The file is either complete and durable, or not there.
+func writeFile(fs vfs.FS, name string, write func(io.Writer) error) error {
+	if err := fs.MkdirAll(path.Dir(name)); err != nil {
+		return err
+	}
+	pending := name + pendingSuffix
+	_ = fs.Remove(pending) // left by an interrupted start
+	f, err := fs.Create(pending)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(data, 0)
-	return f.finish(err)
+	if err := errors.Join(write(io.NewOffsetWriter(f, 0)), f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, fs.Remove(pending))
+	}
+	return rename(fs, pending, name)
 }
 
 // readLostPart returns the list in a directory. Errors: not_found if there is none, corrupt if it is damaged.

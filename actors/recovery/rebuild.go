@@ -76,35 +76,6 @@ func (s *sources) describe(cat *catalog.Catalog) {
 			report.Absent = append(report.Absent, model.NodeID(node))
 		}
 	}
-	volumes := make(map[uint64]bool)
-	for _, row := range cat.Volumes() {
-		volumes[row.Id] = true
-	}
-	eachBeyond(cat, volumes, ends, func(n *messages.NamedExtent, newFile bool) {
-		if !newFile {
-			return
-		}
-		if report.Elsewhere++; len(report.Missing) < maxMissing {
-			report.Missing = append(report.Missing, n.Path)
-		}
-	})
-}
-
-// eachBeyond calls each for the extents in volumes that reach beyond the given ends. newFile is true for the first such
-// extent of a tenant's file.
-func eachBeyond(
-	cat *catalog.Catalog, volumes map[uint64]bool, ends map[uint64]uint64, each func(*messages.NamedExtent, bool),
-) {
-	last, next := "", ""
-	for more := len(volumes) > 0; more; more = next != "" {
-		var found []*messages.NamedExtent
-		found, next = cat.Named(volumes, next, 4096)
-		for _, n := range found {
-			if n.Extent.Offset+n.Extent.RecordBytes > ends[n.Extent.Volume] {
-				file := n.Tenant + "\x00" + n.Path
-				each(n, n.Upload == 0 && n.Tenant != model.SystemTenant && file != last)
-				last = file
-			}
-		}
-	}
+	left, missing := countBeyond(cat, func(row *messages.VolumeRow) uint64 { return ends[row.Id] })
+	report.Elsewhere, report.Missing = left.Files, missing
 }

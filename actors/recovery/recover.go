@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -95,72 +94,71 @@ func Restore(opt Options) (*Report, error) {
 // Recover rebuilds the catalog and, with Apply, creates a log with it in the first directory. Errors are model.Error:
 // not_found if there is no checkpoint or backup; conflict if the directories do not belong together, if a log is
 // intact, or if the cluster version is held. Without Apply it returns the same errors.
-func Recover(opt Options) (_ *Report, err error) {
-	s, err := openSources(opt)
-	defer func() { err = errors.Join(err, s.close()) }()
-	if err != nil {
-		return nil, err
-	}
-	if err := s.survey(opt.Carried); err != nil {
-		return nil, err
+func Recover(opt Options) (*Report, error) {
+	return withSources(opt, func(s *sources) error { return s.recover(opt) })
+}
+
+func (s *sources) recover(opt Options) error {
+	s.survey()
+	for _, from := range opt.Carried {
+		if err := s.addExport(from); err != nil {
+			return err
+		}
 	}
 	report := &s.report
 	base, err := s.base(opt.Backup)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written
 	report.ClusterID, report.Backup = model.ClusterID(base.cat.Cluster().GetClusterId()), opt.Backup.Name != ""
 	report.Generation = max(opt.Generation, s.nextGeneration(base.generation()))
 	if opt.Generation != 0 && opt.Generation < report.Generation {
-		return nil, model.Errorf(model.CodeConflict, s.op,
+		return model.Errorf(model.CodeConflict, s.op,
 			"generation %d has been used already; the next is %d", opt.Generation, report.Generation)
 	}
 	if err := base.checkHold(); err != nil && !opt.RaiseVersion {
-		return nil, err
+		return err
 	}
 	if opt.restore { // only now, so that a bad backup leaves nothing behind
 		if err := s.open(opt.Dirs[0], opt); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if id := s.dirs[0].node.ClusterID; id != "" && id != report.ClusterID {
-		return nil, model.Errorf(model.CodeConflict, s.op,
+		return model.Errorf(model.CodeConflict, s.op,
 			"%s is of cluster %s, and the catalog of cluster %s", s.dirs[0].name, id, report.ClusterID)
 	}
 	fork, err := NewFork(s.op, opt.Random)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := base.nextGeneration(report.Generation, fork, s.dirs[0].id, opt.Now); err != nil {
-		return nil, err
+		return err
 	}
 	s.describe(base.cat)
 	if opt.Apply {
 		report.Fork = fork
 	}
-	return report, s.install(opt, base)
+	return s.install(opt, base)
 }
 
 // AsWorker makes workers of the directories of stopped nodes whose logs cannot be used: a log is lost or damaged and
 // the cluster continues without it, or the cluster was recovered or restored elsewhere. It sets the logs aside and
 // keeps the volumes.
-func AsWorker(opt Options) (_ *Report, err error) {
+func AsWorker(opt Options) (*Report, error) {
 	opt.worker = true
-	s, err := openSources(opt)
-	defer func() { err = errors.Join(err, s.close()) }()
-	if err != nil {
-		return nil, err
-	}
-	s.report.ClusterID = s.dirs[0].node.ClusterID
-	for _, d := range s.dirs {
-		if d.node.SupersededBy == 0 {
-			s.report.note("%s has not heard that its cluster was recovered or restored elsewhere. It can also rejoin "+
-				"the original cluster with its volumes: it catches up and votes again under its new Raft id, which "+
-				"replaces the old one", d.name)
+	return withSources(opt, func(s *sources) error {
+		s.report.ClusterID = s.dirs[0].node.ClusterID
+		for _, d := range s.dirs {
+			if d.node.SupersededBy == 0 {
+				s.report.note("%s has not heard that its cluster was recovered or restored elsewhere. It can also "+
+					"rejoin the original cluster with its volumes: it catches up and votes again under its new Raft "+
+					"id, which replaces the old one", d.name)
+			}
 		}
-	}
-	return &s.report, s.install(opt, nil)
+		return s.install(opt, nil)
+	})
 }
 
 // nextGeneration returns a generation that none of the directories has seen.

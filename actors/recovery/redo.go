@@ -147,7 +147,8 @@ func (r *redoing) redoAll(ctx context.Context) error {
 			if err := r.writeNamed(); err != nil {
 				return err
 			}
-			return finish(r.fs, path.Join(r.dir, lostPartFile))
+			list := path.Join(r.dir, lostPartFile)
+			return rename(r.fs, list, list+storedSuffix)
 		}
 	}
 	return r.noRoom
@@ -189,7 +190,7 @@ func (r *redoing) storeTar(ctx context.Context, name string) error {
 	if err != nil || len(r.waiting) > before {
 		return err
 	}
-	return finish(r.fs, name)
+	return rename(r.fs, name, name+storedSuffix)
 }
 
 // now returns the cluster's present file at a path, or nil.
@@ -286,7 +287,9 @@ func (r *redoing) writeNamed() error {
 	if len(r.named) == 0 {
 		return nil
 	}
-	name := path.Join(r.dir, "left.txt")
-	r.done.NamedIn = name
-	return writeFile(r.fs, name, []byte(strings.Join(r.named, "\n")+"\n"))
+	r.done.NamedIn = path.Join(r.dir, "left.txt")
+	return writeFile(r.fs, r.done.NamedIn, func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, strings.Join(r.named, "\n"))
+		return err
+	})
 }

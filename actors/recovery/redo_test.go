@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"archive/tar"
+	"bytes"
 	"context"
 	"encoding/base64"
 	"io"
@@ -89,9 +90,8 @@ func (c *playedCluster) Delete(
 func keptNew(t *testing.T, unsure ...*messages.LostFile) vfs.FS {
 	fs := vfs.NewMemFS(1)
 	k := &fileSaver{fs: fs, dir: keptPrefix + "1-100"}
-	file, err := createPending(fs, k.dir+"/t"+keptSuffix)
-	require.NoError(t, err)
-	out := tar.NewWriter(io.NewOffsetWriter(file, 0))
+	var data bytes.Buffer
+	out := tar.NewWriter(&data)
 	row, err := proto.Marshal(&messages.FileRow{Version: 120, SizeBytes: 3, Crc32C: 7})
 	require.NoError(t, err)
 	require.NoError(t, out.WriteHeader(&tar.Header{
@@ -100,7 +100,11 @@ func keptNew(t *testing.T, unsure ...*messages.LostFile) vfs.FS {
 	}))
 	_, err = io.WriteString(out, "abc")
 	require.NoError(t, err)
-	require.NoError(t, file.finish(out.Close()))
+	require.NoError(t, out.Close())
+	require.NoError(t, writeFile(fs, k.dir+"/t"+keptSuffix, func(w io.Writer) error {
+		_, err := data.WriteTo(w)
+		return err
+	}))
 	require.NoError(t, writeLostPart(fs, k.dir, &messages.LostPart{
 		From: 100, Committed: 130,
 		Cluster: &messages.ClusterRow{TermStarts: []*messages.TermStart{{Term: 1, Index: 10}}},

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"tiercel/cluster/archive"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/store/datadir"
-	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
@@ -21,6 +22,7 @@ type source struct {
 	id      model.NodeID // in the catalog
 	volumes *volume.Store
 	states  []volume.State
+	end     logconf.End // of its log, if that is intact
 }
 
 // piece reads one copy of a part of the archive, from a volume or from an exported file.
@@ -31,36 +33,52 @@ type sources struct {
 	op     string // name of the operation, for errors
 	dirs   []*source
 	items  map[archive.Item][]piece
-	files  []vfs.File // files written by Export
+	opened []io.Closer
 	report Report
 }
 
-func openSources(opt Options) (*sources, error) {
+// withSources opens the directories, calls do, and closes them. It returns a report if do has begun to describe them.
+func withSources(opt Options, do func(*sources) error) (*Report, error) {
 	s := &sources{op: op, items: make(map[archive.Item][]piece)}
+	err := s.openAll(opt)
+	if err == nil {
+		err = do(s)
+	}
+	for _, f := range slices.Backward(s.opened) {
+		err = errors.Join(err, f.Close())
+	}
+	if len(s.report.Dirs) == 0 {
+		return nil, err
+	}
+	return &s.report, err
+}
+
+func (s *sources) openAll(opt Options) error {
 	if len(opt.Dirs) == 0 {
-		return s, model.Errorf(model.CodeInvalidArgument, op, "no data directory is named")
+		return model.Errorf(model.CodeInvalidArgument, op, "no data directory is named")
 	}
 	if opt.restore {
 		s.op = "restore"
-		return s, s.refuseUsed(opt.Dirs)
+		return s.refuseUsed(opt.Dirs)
 	}
 	for _, d := range opt.Dirs {
 		if err := s.open(d, opt); err != nil {
-			return s, err
+			return err
 		}
 	}
 	if !opt.DiscardLog {
 		if err := s.refuseIntact(opt.worker); err != nil {
-			return s, err
+			return err
 		}
 	}
 	for i, d := range s.dirs {
 		var err error
 		if d.volumes, d.states, err = volume.Open(opt.Dirs[i].FS, volume.Options{}); err != nil {
-			return s, fmt.Errorf("%s: %w", d.name, err)
+			return fmt.Errorf("%s: %w", d.name, err)
 		}
+		s.opened = append(s.opened, d.volumes)
 	}
-	return s, nil
+	return nil
 }
 
 // refuseUsed returns an error unless dirs is one empty directory.
@@ -86,7 +104,7 @@ func (s *sources) open(d Dir, opt Options) error {
 		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", d.Name, text(err))
 	}
 	src := &source{name: d.Name, dir: dir, node: dir.Identity(), id: cmp.Or(d.Node, dir.Identity().NodeID)}
-	s.dirs = append(s.dirs, src)
+	s.dirs, s.opened = append(s.dirs, src), append(s.opened, dir)
 	first := s.dirs[0].node
 	switch {
 	case src.node.ClusterID != first.ClusterID:
@@ -99,23 +117,8 @@ func (s *sources) open(d Dir, opt Options) error {
 	return nil
 }
 
-func (s *sources) close() error {
-	var errs []error
-	for _, f := range s.files {
-		errs = append(errs, f.Close())
-	}
-	for _, d := range s.dirs {
-		if d.volumes != nil {
-			errs = append(errs, d.volumes.Close())
-		}
-		errs = append(errs, d.dir.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// survey finds the parts of the archive by the names in their records, because there is no catalog yet. It also
-// adds the parts in exported files.
-func (s *sources) survey(exports []Dir) error {
+// survey finds the parts of the archive by the names in their records, because there is no catalog yet.
+func (s *sources) survey() {
 	for _, d := range s.dirs {
 		for _, v := range d.states {
 			if v.Damage != "" {
@@ -125,7 +128,10 @@ func (s *sources) survey(exports []Dir) error {
 				continue
 			}
 			err := d.volumes.Walk(v.ID, 0, func(rec volume.Record, at volume.Placed) error {
-				if item, ok := archive.Parse(rec.Path); ok && rec.Tenant == model.SystemTenant {
+				if rec.Tenant != model.SystemTenant {
+					return nil
+				}
+				if item, ok := archive.Parse(rec.Path); ok {
 					s.items[item] = append(s.items[item], func() ([]byte, error) {
 						return d.volumes.ReadBody(v.ID, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
 					})
@@ -137,12 +143,6 @@ func (s *sources) survey(exports []Dir) error {
 			}
 		}
 	}
-	for _, from := range exports {
-		if err := s.addExport(from); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // read returns a part of the archive from the first copy that is intact.
