@@ -11,15 +11,29 @@ import (
 	"tiercel/messages"
 )
 
-// nextGeneration turns the catalog into that of a new generation. It also raises the cluster version, because the scan
-// of the volumes needs the newest commands, and absent workers would hold an upgrade back.
+// checkHold returns conflict if the recovery would raise a cluster version that an operator holds back. It cannot keep
+// that version: without the scan, the cluster would discard the content that is newer than its catalog.
+func (b *base) checkHold() error {
+	cluster := b.cat.Cluster()
+	if !cluster.GetSettings().GetHoldVersion() || cluster.ClusterVersion >= upgrade.Scan {
+		return nil
+	}
+	return model.Errorf(model.CodeConflict, b.op,
+		"upgrade.hold keeps this cluster at version %d, but the scan for content that is newer than the catalog needs "+
+			"version %d. Nothing was changed. Add --raise-version to continue; then no node can go back to the older "+
+			"program. To keep version %[1]d, run this command with the older program, which may lose that content",
+		cluster.ClusterVersion, upgrade.Scan)
+}
+
+// nextGeneration turns the catalog into that of a new generation. It also raises the cluster version to the one that
+// the scan of the volumes needs, because absent workers would hold an upgrade back.
 func (b *base) nextGeneration(generation uint64, fork string, founder model.NodeID, now time.Time) error {
 	index := b.cat.Applied() + catalog.RecoveryGap
 	for i, cmd := range []*messages.Command{
 		{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
 			Generation: generation, Fork: fork, Cause: "recovered by an operator", Founder: string(founder),
 		}}},
-		{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: upgrade.Newest}}},
+		{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: upgrade.Scan}}},
 	} {
 		cmd.ProposedUnixMs = now.UnixMilli()
 		res, err := b.cat.Apply(index+uint64(i), cmd)
@@ -33,11 +47,11 @@ func (b *base) nextGeneration(generation uint64, fork string, founder model.Node
 	return nil
 }
 
-// describe adds the directories to the report, what is in the catalog, and which workers and files are absent.
-func (s *sources) describe(cat *catalog.Catalog, report *Report) {
+// describe adds to the report what is in the catalog, and which workers and files are absent.
+func (s *sources) describe(cat *catalog.Catalog) {
+	report := &s.report
 	ends := make(map[uint64]uint64) // of the longest copy of each volume
-	for i, d := range s.dirs {
-		report.Dirs = append(report.Dirs, DirReport{Name: d.name, Node: d.id, Founder: i == 0, Volumes: len(d.states)})
+	for _, d := range s.dirs {
 		for _, v := range d.states {
 			if !v.Broken {
 				ends[uint64(v.ID)] = max(ends[uint64(v.ID)], v.End)
@@ -62,35 +76,6 @@ func (s *sources) describe(cat *catalog.Catalog, report *Report) {
 			report.Absent = append(report.Absent, model.NodeID(node))
 		}
 	}
-	volumes := make(map[uint64]bool)
-	for _, row := range cat.Volumes() {
-		volumes[row.Id] = true
-	}
-	eachBeyond(cat, volumes, ends, func(n *messages.NamedExtent, newFile bool) {
-		if !newFile {
-			return
-		}
-		if report.Elsewhere++; len(report.Missing) < maxMissing {
-			report.Missing = append(report.Missing, n.Path)
-		}
-	})
-}
-
-// eachBeyond calls each for the extents in volumes that reach beyond the given ends. newFile is true for the first such
-// extent of a tenant's file.
-func eachBeyond(
-	cat *catalog.Catalog, volumes map[uint64]bool, ends map[uint64]uint64, each func(*messages.NamedExtent, bool),
-) {
-	last, next := "", ""
-	for more := len(volumes) > 0; more; more = next != "" {
-		var found []*messages.NamedExtent
-		found, next = cat.Named(volumes, next, 4096)
-		for _, n := range found {
-			if n.Extent.Offset+n.Extent.RecordBytes > ends[n.Extent.Volume] {
-				file := n.Tenant + "\x00" + n.Path
-				each(n, n.Upload == 0 && n.Tenant != model.SystemTenant && file != last)
-				last = file
-			}
-		}
-	}
+	left, missing := countBeyond(cat, func(row *messages.VolumeRow) uint64 { return ends[row.Id] })
+	report.Elsewhere, report.Missing = left.Files, missing
 }
