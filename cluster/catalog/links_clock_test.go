@@ -87,7 +87,7 @@ func TestLink_KeepsATombstoneWhileItLiesInTheFuture(t *testing.T) {
 }
 
 func TestLink_ClaimsNothingWhileChangesFromBeforeAStepBackArePending(t *testing.T) {
-	a, b, now := linkedAtVersions(t, 5, 5)
+	a, b, now := linkedAtVersions(t, 6, 6)
 	minutes := func(n int64) int64 { return now + n*time.Minute.Milliseconds() }
 	sentUntil := func(at int64) int64 { return a.fresh(at).Site.SentUntilUnixMs }
 	a.mustDo(dated(minutes(5), a.put("/m/f", 10))) // the clock is 5 minutes ahead

@@ -37,8 +37,7 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	}
 	row := c.nextCluster()
 	row.Generation, row.Fork = rec.Generation, rec.Fork
-	// Each generation in between may have been a recovery, too.
-	gap := RecoveryGap * min(rec.Generation-old.Generation, MaxRecoveries)
+	gap := c.GapBefore(rec.Generation)
 	row.SetAside = append(row.SetAside, &messages.VolumeRange{From: row.NextVolume, Below: row.NextVolume + gap})
 	row.NextVolume += gap
 	row.NextReplicaGen += gap
@@ -140,4 +139,10 @@ func checkOwner(tenant string) error {
 		return nil
 	}
 	return model.CheckTenant(tenant)
+}
+
+// GapBefore returns how many log indexes, volume ids and replica numbers a recovery to a later generation skips. Each
+// generation in between may have been a recovery, too, and must share no version with this one.
+func (c *Catalog) GapBefore(generation uint64) uint64 {
+	return RecoveryGap * min(generation-c.cluster.GetGeneration(), MaxRecoveries)
 }

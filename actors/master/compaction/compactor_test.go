@@ -248,7 +248,7 @@ func TestCompactor_DoesNotRetireTheTargetOfAMove(t *testing.T) {
 	d := newDump(t, 1)
 	d.lagging = 1000 // the record is written, but looks dead until the move is committed
 	d.Status.Cluster.Settings = settings.Defaults()
-	d.compact(2 * time.Second)
+	d.compact(2 * compactEvery)
 	target := d.Status.Volumes[1]
 	target.State, target.SealedEnd = messages.VolumeState_SEALED, 150
 	target.Members[0].Verified, target.Members[1].Verified = true, true
