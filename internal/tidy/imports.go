@@ -74,7 +74,8 @@ var layers = []layer{
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
 	{dir: "httpapi", may: []string{
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
-		"cluster/lifecycle", "httpapi/api", "httpapi/multipart", "internal/credit", "internal/metrics",
+		"cluster/lifecycle", "httpapi/api", "httpapi/multipart", "httpapi/pipeline", "httpapi/s3",
+		"internal/credit", "internal/metrics",
 		"internal/traces",
 	}, outside: anyModule, never: frameless},
 	{

@@ -1,0 +1,46 @@
+package pipeline
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+)
+
+// Caller is the sender of a request that has been authenticated.
+type Caller struct {
+	Who    *model.Principal // nil for a request without credentials
+	Tenant string
+	// Check returns an error once the credentials are revoked or have expired. It is nil if there are none. It is
+	// called from any goroutine, also after the handler has returned.
+	Check func(now time.Time) error
+}
+
+// Request is the server's side of one request. It must not be used after the handler has returned.
+type Request interface {
+	// ID returns the request id.
+	ID() string
+	// Context is for calls of the store. It ends at a shutdown or a revocation, and stays usable while a streamed
+	// response is sent.
+	Context() context.Context
+	// Admit counts the request against the caller's share of the node, or returns overloaded. Until then the request
+	// counts as unauthenticated.
+	Admit(c Caller) error
+	// Reserve takes memory for a body that is buffered until the handler returns, or returns overloaded.
+	Reserve(bytes int64) error
+	// Body returns the body as it was sent. Its errors are *model.Error; io.EOF means that all of it has arrived.
+	Body() io.Reader
+}
+
+// Protocol answers the requests of one listener.
+type Protocol interface {
+	// Serve answers a request.
+	Serve(ctx *fasthttp.RequestCtx, r Request)
+	// Expect checks a request that waits for 100 Continue. If it returns false, it has written the rejection.
+	Expect(ctx *fasthttp.RequestCtx, r Request) bool
+	// Reject writes an error response for a request that Serve does not get.
+	Reject(response *fasthttp.Response, requestID string, err error)
+}
