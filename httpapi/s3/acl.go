@@ -2,114 +2,217 @@ package s3
 
 import (
 	"cmp"
-	"context"
-	"encoding/xml"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"slices"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/s3err"
+	"strconv"
+	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages"
 )
 
-// ownerACL is the ACL of every bucket and object: the tenant owns it and has full control.
-const ownerACL = xml.Header + `<AccessControlPolicy xmlns="http://s3.amazonaws.com/doc/2006-03-01/">` +
-	`<Owner><ID>%[1]s</ID><DisplayName>%[1]s</DisplayName></Owner><AccessControlList><Grant>` +
-	`<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser">` +
-	`<ID>%[1]s</ID><DisplayName>%[1]s</DisplayName></Grantee>` +
-	`<Permission>FULL_CONTROL</Permission></Grant></AccessControlList></AccessControlPolicy>`
-
-var (
-	privateACLs  = []string{"", "private", "bucket-owner-full-control", "bucket-owner-read"}
-	grantHeaders = []string{
-		"X-Amz-Grant-Read", "X-Amz-Grant-Write", "X-Amz-Grant-Read-Acp", "X-Amz-Grant-Write-Acp",
-		"X-Amz-Grant-Full-Control",
-	}
-	errOtherACL = s3err.APIError{
-		Code: "AccessControlListNotSupported", HTTPStatusCode: http.StatusBadRequest,
-		Description: "the only ACL here is private; give access with a bucket policy",
-	}
+// The tenant owns every bucket and object and has full control. The only other grant is READ for everybody.
+const (
+	fieldACL   = "x-amz-acl"
+	publicRead = "public-read"
+	allUsers   = "http://acs.amazonaws.com/groups/global/AllUsers"
+	// metaACL is publicRead for a bucket, publicMark for an object, or absent.
+	metaACL model.SystemKey = model.MetaHidden + "acl"
 )
 
-// checkACL refuses a write that asks for another ACL than ownerACL.
-func (c *caller) checkACL(r *request) error {
-	if r.reads() {
+var errOtherACL = s3err.New(http.StatusBadRequest, "AccessControlListNotSupported", "The bucket does not allow ACLs.")
+
+// publicMark returns the value of metaACL that makes the object at a path public. It names the path, so a copy or a move
+// through any interface is private.
+func publicMark(path string) string {
+	return fmt.Sprintf("%s:%.8x", publicRead, sha256.Sum256([]byte(path)))
+}
+
+func isPublic(path string, row *messages.FileRow) bool {
+	mark := metaACL.In(row.Meta)
+	return mark != "" && mark == publicMark(path)
+}
+
+// honorsACLs reports whether public-read has an effect in a bucket.
+func (b *record) honorsACLs() bool {
+	return b != nil && b.setting(metaOwnership) != ownerEnforced && !b.block.IgnorePublicAcls
+}
+
+// mayByACL rejects an action of an unsigned request unless an ACL allows it.
+func (r *request) mayByACL(action string) error {
+	listable := r.record.honorsACLs() && r.record.setting(metaACL) == publicRead
+	switch {
+	case listable && (action == listBucket || action == listVersions):
+		return nil
+	case action != getObject || !r.record.honorsACLs():
+		return s3err.AccessDenied
+	}
+	row, err := r.stat(r.object)
+	if err == nil && isPublic(r.path, row) || isNotFound(err) && listable {
 		return nil
 	}
-	canned := cmp.Or(r.form()["acl"], r.header("X-Amz-Acl"), r.query("x-amz-acl"), r.query("X-Amz-Acl"))
-	grants := slices.ContainsFunc(grantHeaders, func(name string) bool { return r.header(name) != "" })
-	if grants || !slices.Contains(privateACLs, canned) {
+	if err != nil && s3err.From(err).Status >= http.StatusInternalServerError {
+		return err
+	}
+	return s3err.AccessDenied
+}
+
+// requestedACL reports whether the headers ask for public-read. It rejects every other grant, and one that the bucket's
+// settings forbid. b is nil for a new bucket.
+func (r *request) requestedACL(b *record) (public bool, err error) {
+	for _, f := range r.amz {
+		if strings.HasPrefix(f.Name, "x-amz-grant-") {
+			return false, errOtherACL
+		}
+	}
+	switch canned := r.field(fieldACL); canned {
+	case "", "private", "bucket-owner-full-control", "bucket-owner-read":
+		return false, nil
+	case publicRead:
+		return true, b.allowsPublicACL()
+	case "public-read-write", "authenticated-read":
+		return false, cmp.Or(b.allowsPublicACL(), error(errOtherACL))
+	case "aws-exec-read", "log-delivery-write":
+		return false, errOtherACL
+	default:
+		return false, s3err.InvalidArgument(fieldACL, canned, "there is no such canned ACL; use private or public-read")
+	}
+}
+
+// allowsPublicACL returns why a bucket's settings forbid a new public ACL, or nil.
+func (b *record) allowsPublicACL() error {
+	switch {
+	case b == nil:
+	case b.setting(metaOwnership) == ownerEnforced:
 		return errOtherACL
-	}
-	if r.subresource != "acl" || canned != "" {
-		return nil
-	}
-	var acl struct {
-		Grants []struct {
-			ID         string `xml:"Grantee>ID"`
-			Permission string
-		} `xml:"AccessControlList>Grant"`
-	}
-	if xml.Unmarshal(r.http.Request.Body(), &acl) != nil {
-		return s3err.GetAPIError(s3err.ErrMalformedACL)
-	}
-	if len(acl.Grants) != 1 || acl.Grants[0].ID != c.tenant || acl.Grants[0].Permission != "FULL_CONTROL" {
-		return errOtherACL
+	case b.block.BlockPublicAcls:
+		return s3err.Denied("the public access block of this bucket has BlockPublicAcls")
 	}
 	return nil
 }
 
-// GetBucketAcl returns the owner of a bucket. The library calls it before each operation on a bucket or its objects
-// except CreateBucket, so the operations that the library answers by itself are authorized here.
-func (f *files) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
-	r := requestOf(ctx)
-	if r.http.IsOptions() {
-		return []byte("{}"), nil // a preflight has no signature
+func (r *request) addACL(a *attributes) error {
+	public, err := r.requestedACL(r.record)
+	if public {
+		a.meta.Set(metaACL, publicMark(a.path))
 	}
-	c, err := f.bucket(ctx, *in.Bucket)
-	if err != nil {
-		return nil, f.failure(err)
+	return err
+}
+
+// addBucketACL adds the ACL and the ownership that CreateBucket asks for to the settings of the bucket.
+func (r *request) addBucketACL(meta *model.Meta) error {
+	const field = "x-amz-object-ownership"
+	ownership := r.field(field)
+	public, err := r.requestedACL(nil)
+	switch {
+	case ownership != "" && !slices.Contains(ownerships, ownership):
+		return s3err.InvalidArgument(field, ownership, "Invalid %s header: %s", field, ownership)
+	case ownership == ownerEnforced && (public || err == error(errOtherACL)):
+		return errACLWithOwnership
+	case public:
+		meta.Set(metaACL, publicRead)
 	}
-	if owner := r.header("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != c.tenant {
-		return nil, s3err.GetAPIError(s3err.ErrAccessDenied)
+	meta.Set(metaOwnership, ownership)
+	return err
+}
+
+// aclInRequest is requestedACL for PutBucketAcl and PutObjectAcl, which may have the ACL in their body.
+func (r *request) aclInRequest(b *record) (public bool, err error) {
+	if public, err = r.requestedACL(b); err != nil {
+		return false, err
 	}
-	switch r.action {
-	case auth.GetBucketAclAction:
-		r.answer = fmt.Appendf(nil, ownerACL, c.tenant)
-	case auth.PutBucketAclAction: // the library would refuse even the ACL that the bucket has
-		if _, err := f.caller(ctx, model.RoleReadWrite); err != nil {
-			return nil, f.failure(err)
+	switch canned := r.field(fieldACL) != ""; {
+	case canned && len(r.document) > 0:
+		return false, s3err.New(http.StatusBadRequest, "UnexpectedContent", "This request does not support content.")
+	case canned:
+		return public, nil
+	}
+	var in struct {
+		Owner  owner
+		Grants []struct {
+			Grantee    struct{ ID, URI string }
+			Permission string
+		} `xml:"AccessControlList>Grant"`
+	}
+	if r.decode("AccessControlPolicy", &in) != nil {
+		return false, s3err.New(http.StatusBadRequest, "MalformedACLError", "%s", s3err.MalformedXML.Message)
+	}
+	owned := false
+	for _, g := range in.Grants {
+		switch {
+		case g.Grantee.ID == r.Tenant && g.Permission == "FULL_CONTROL":
+			owned = true
+		case g.Grantee.URI == allUsers && g.Permission == "READ":
+			public, err = true, b.allowsPublicACL()
+		default:
+			return false, errOtherACL
 		}
-		r.answer = []byte{}
-	case auth.GetLifecycleConfigurationAction, auth.PutLifecycleConfigurationAction:
-		if err := c.serveLifecycle(r); err != nil {
-			return nil, f.failure(err)
+	}
+	if !owned || in.Owner.ID != "" && in.Owner.ID != r.Tenant {
+		return false, errOtherACL
+	}
+	return public, err
+}
+
+func (r *request) replyACL(public bool) error {
+	const grant = `<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type=%q>%s</Grantee>` +
+		`<Permission>%s</Permission></Grant>`
+	out := struct {
+		Owner             *owner
+		AccessControlList struct {
+			Grants []byte `xml:",innerxml"`
 		}
+	}{Owner: r.owner()}
+	list := &out.AccessControlList.Grants
+	if public {
+		*list = fmt.Appendf(*list, grant, "Group", "<URI>"+allUsers+"</URI>", "READ")
 	}
-	return []byte(`{"Owner":"` + c.tenant + `"}`), nil
+	*list = fmt.Appendf(*list, grant, "CanonicalUser",
+		"<ID>"+r.Tenant+"</ID><DisplayName>"+r.Tenant+"</DisplayName>", "FULL_CONTROL")
+	return r.reply("AccessControlPolicy", out)
 }
 
-// GetObjectAcl answers with ownerACL. The library would write XML that clients cannot read.
-func (f *files) GetObjectAcl(ctx context.Context, in *s3.GetObjectAclInput) (*s3.GetObjectAclOutput, error) {
-	c, _, _, err := f.object(ctx, *in.Bucket, *in.Key, "", model.RoleReadOnly)
+func (r *request) getBucketACL() error {
+	b, err := r.readRecord(r.bucket)
 	if err != nil {
-		return nil, f.failure(err)
+		return err
 	}
-	requestOf(ctx).answer = fmt.Appendf(nil, ownerACL, c.tenant)
-	return &s3.GetObjectAclOutput{}, nil
+	return r.replyACL(b.honorsACLs() && b.setting(metaACL) == publicRead)
 }
 
-// PutObjectAcl succeeds if the object exists. checkACL has refused any ACL but the one that it has.
-func (f *files) PutObjectAcl(ctx context.Context, in *s3.PutObjectAclInput) error {
-	_, _, _, err := f.object(ctx, *in.Bucket, *in.Key, "", model.RoleReadWrite)
-	return f.failure(err)
+func (r *request) putBucketACL() error {
+	public, err := r.aclInRequest(r.record)
+	switch {
+	case err != nil:
+		return err
+	case public:
+		return r.setSetting(metaACL, publicRead, (*record).allowsPublicACL)
+	}
+	return r.setSetting(metaACL, "", nil)
 }
 
-// GetBucketOwnershipControls says that ACLs give no access.
-func (*files) GetBucketOwnershipControls(context.Context, string) (types.ObjectOwnership, error) {
-	return types.ObjectOwnershipBucketOwnerEnforced, nil
+func (r *request) getObjectACL() error {
+	row, err := r.existing(r.object)
+	if err != nil {
+		return err
+	}
+	return r.replyACL(r.record.honorsACLs() && isPublic(r.path, row))
+}
+
+func (r *request) putObjectACL() error {
+	public, err := r.aclInRequest(r.record)
+	if err != nil {
+		return err
+	}
+	switch row, err := r.existing(r.object); {
+	case err != nil || public == isPublic(r.path, row):
+		return err
+	case public:
+		r.version = strconv.FormatUint(row.VersionID(), 10) // not an object that has replaced it meanwhile
+		return r.setAttribute(metaACL, publicMark(r.path))
+	}
+	return r.setAttribute(metaACL, "")
 }

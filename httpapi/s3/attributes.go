@@ -1,193 +1,160 @@
 package s3
 
 import (
-	"context"
+	"cmp"
 	"fmt"
-	"maps"
+	"net/http"
 	"strings"
-	"time"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/valyala/fasthttp"
-	"github.com/versity/versitygw/backend"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/multipart"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// Names in the metadata of a file. No header of a client can have them, and the HTTP API does not show them.
+// System attributes of an object.
 const (
-	// MD5 of the content, or of the MD5s of its parts, "-" and their number
-	metaETag     = model.MetaHidden + "etag"
-	metaChecksum = model.MetaHidden + "checksum" // algorithm, ":", base64
-	metaRedirect = model.MetaHidden + "redirect" // website redirect; stored but not served
-	metaTags     = model.MetaHidden + "tags"     // as a query
-	metaUpload   = multipart.MetaUpload
-
-	// metaDefaultSum is a part's additional checksum of defaultKind, if its own checksum is of another kind.
-	metaDefaultSum = model.MetaHidden + "crc64"
-
-	// In the record of an upload, these describe the future object.
-	metaBucket    = model.MetaBucket
-	metaKey       = model.MetaKey
-	metaTier      = model.MetaHidden + "tier"
-	metaRequested = model.MetaHidden + "asked"
-	metaKind      = model.MetaHidden + "kind" // checksum kind required of each part; empty: any
-	metaFull      = model.MetaHidden + "full" // the object's checksum covers its content, not the parts' checksums
+	// metaETag is the MD5 of the content, or of the MD5s of its parts, "-" and their number.
+	metaETag     model.SystemKey = model.MetaHidden + "etag"
+	metaChecksum model.SystemKey = model.MetaHidden + "checksum" // algorithm, ":", base64
+	metaRedirect model.SystemKey = model.MetaHidden + "redirect" // website redirect; stored but not served
+	metaTags     model.SystemKey = model.MetaHidden + "tags"     // as a query
+	metaUpload   model.SystemKey = multipart.MetaUpload
+	// metaDefaultSum is a part's additional checksum of checksum.Default, if its own has another algorithm.
+	metaDefaultSum model.SystemKey = model.MetaHidden + "crc64"
 )
+
+// contentKeys are the system attributes that describe the content of an object.
+var contentKeys = []model.SystemKey{
+	metaETag, metaChecksum, metaDefaultSum, metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums,
+}
+
+const (
+	fieldStorageClass = "x-amz-storage-class"
+	fieldRedirect     = "x-amz-website-redirect-location"
+	userPrefix        = "x-amz-meta-"
+	defaultType       = "binary/octet-stream"
+	// maxUserBytes is S3's limit on the names and values of user metadata. It leaves room for system attributes.
+	maxUserBytes = 2 << 10
+)
+
+// attributes are what a request says about the object that it writes.
+type attributes struct {
+	path        string
+	tier        model.Tier // unset: the path decides
+	contentType string
+	meta        model.Meta
+}
+
+// attributes reads and validates the attributes of a new object, from headers or from the fields of a form.
+func (r *request) attributes() (a *attributes, err error) {
+	a = &attributes{contentType: cmp.Or(r.field("content-type"), defaultType)}
+	if a.path, err = pathOf(r.bucket, r.key); err != nil {
+		return nil, err
+	}
+	if a.tier, err = requestedTier(r.field(fieldStorageClass)); err != nil {
+		return nil, err
+	}
+	for _, f := range r.amz {
+		if name, user := strings.CutPrefix(f.Name, userPrefix); user {
+			if a.meta.User == nil {
+				a.meta.User = make(map[string]string)
+			}
+			a.meta.User[name] = f.Value
+		}
+	}
+	if size := model.MetaBytes(a.meta.User); size > maxUserBytes {
+		return nil, s3err.New(http.StatusBadRequest, "MetadataTooLarge",
+			"Your metadata headers exceed the maximum allowed metadata size").
+			With("Size", size).With("MaxSizeAllowed", maxUserBytes)
+	}
+	for i, name := range model.HeaderNames {
+		a.meta.Headers[i] = r.field(name)
+	}
+	a.meta.Headers[model.ContentEncoding] = plainEncoding(a.meta.Headers[model.ContentEncoding])
+	return a, cmp.Or(model.CheckContentType(a.contentType), r.addRedirect(a), r.addTags(a), r.addACL(a), r.addLock(a))
+}
+
+// request returns a write of an empty file with these attributes.
+func (a *attributes) request() (*model.PutRequest, error) {
+	meta, err := a.meta.Encode()
+	return &model.PutRequest{Path: a.path, Tier: a.tier, ContentType: a.contentType, Meta: meta}, err
+}
+
+func (r *request) addRedirect(a *attributes) error {
+	to := r.field(fieldRedirect)
+	if to == "" {
+		return nil
+	}
+	if !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") ||
+		!isHeaderValue(to) {
+		return s3err.New(http.StatusBadRequest, "InvalidRedirectLocation",
+			"The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
+	}
+	a.meta.Set(metaRedirect, to)
+	return nil
+}
+
+// checkFields rejects the headers that ask for a feature that does not exist here.
+func (r *request) checkFields() error {
+	const encryption = "x-amz-server-side-encryption"
+	for _, f := range r.amz {
+		switch {
+		case f.Name == "x-amz-write-offset-bytes" || f.Name == "x-amz-rename-source":
+			return s3err.Unsupported("the header %s is not supported; nothing was changed", f.Name)
+		case !strings.Contains(f.Name, "server-side-encryption") || strings.HasPrefix(f.Name, userPrefix):
+		case reads(r.method) || r.field(encryption)+r.field(encryption+"-customer-algorithm") == "":
+			return s3err.InvalidArgument(f.Name, "", "objects are not encrypted here; leave %s out", f.Name)
+		default:
+			return s3err.Unsupported("objects are not encrypted here; leave %s out, and encrypt the disks", f.Name)
+		}
+	}
+	return nil
+}
+
+// plainEncoding leaves out aws-chunked, which is how the content travels and not how it is stored.
+func plainEncoding(value string) string {
+	if !strings.Contains(strings.ToLower(value), "aws-chunked") {
+		return value
+	}
+	var kept []string
+	for coding := range strings.SplitSeq(value, ",") {
+		if coding = strings.TrimSpace(coding); coding != "" && !strings.EqualFold(coding, "aws-chunked") {
+			kept = append(kept, coding)
+		}
+	}
+	return strings.Join(kept, ",")
+}
 
 // etagOf returns the ETag of a file, in quotes. A file that was not stored through S3 has no MD5; the "-" tells clients
 // not to compare it with one.
 func etagOf(row *messages.FileRow) string {
-	if etag := row.Meta[metaETag]; etag != "" {
+	if etag := metaETag.In(row.Meta); etag != "" {
 		return `"` + etag + `"`
 	}
 	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.Crc32C)
 }
 
-// attributes are the headers and metadata of an object.
-type attributes struct {
-	metadata                                                               map[string]string
-	encoding, disposition, language, cacheControl, expires, redirect, tags *string
+// storageClasses has the storage class of each tier that a client can ask for.
+var storageClasses = map[model.Tier]string{
+	model.TierUnset: "STANDARD", model.TierImportant: "STANDARD_IA", model.TierRebuildable: "REDUCED_REDUNDANCY",
 }
 
-// meta converts the attributes to file metadata, in the same form as the HTTP API.
-func (a *attributes) meta() map[string]string {
-	meta := make(map[string]string, len(a.metadata)+1)
-	for name, value := range a.metadata {
-		meta[strings.ToLower(name)] = value
-	}
-	set := func(name string, value *string) {
-		if value != nil && *value != "" {
-			meta[name] = *value
-		}
-	}
-	set(":content-encoding", plainEncoding(a.encoding))
-	set(":content-disposition", a.disposition)
-	set(":content-language", a.language)
-	set(":cache-control", a.cacheControl)
-	set(":expires", a.expires)
-	set(metaRedirect, a.redirect)
-	set(metaTags, a.tags)
-	return meta
-}
-
-// checkTags refuses an x-amz-tagging header that could not be read back.
-func checkTags(header *string) error {
-	_, err := backend.ParseObjectTags(backend.GetStringFromPtr(header))
-	return err
-}
-
-// plainEncoding leaves out aws-chunked, which is how the content travels and not how it is stored.
-func plainEncoding(value *string) *string {
-	if value == nil {
-		return nil
-	}
-	var kept []string
-	for coding := range strings.SplitSeq(*value, ",") {
-		if coding = strings.TrimSpace(coding); coding != "" && !strings.EqualFold(coding, "aws-chunked") {
-			kept = append(kept, coding)
-		}
-	}
-	joined := strings.Join(kept, ",")
-	return &joined
-}
-
-// shown returns the user metadata of a file, without stored headers and hidden entries.
-func shown(row *messages.FileRow) map[string]string {
-	out := make(map[string]string)
-	for name, value := range row.Meta {
-		if !strings.HasPrefix(name, ":") && !strings.HasPrefix(name, model.MetaHidden) {
-			out[name] = value
-		}
-	}
-	return out
-}
-
-func kept(row *messages.FileRow, name string) *string { return textOrNil(row.Meta[":"+name]) }
-
-func textOrNil(text string) *string {
-	if text == "" {
-		return nil
-	}
-	return &text
-}
-
-func contentType(row *messages.FileRow) *string {
-	if row.ContentType == "" {
-		return new("binary/octet-stream")
-	}
-	return &row.ContentType
-}
-
-// storageClass returns the requested storage class; the library passes it on for copies only.
-func storageClass(ctx context.Context) string {
-	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
-		return string(request.Request.Header.Peek("X-Amz-Storage-Class"))
-	}
-	return ""
-}
-
-// requestedTier is the tier for a storage class; unset: the path decides.
+// requestedTier returns the tier for a storage class; unset: the path decides.
 func requestedTier(class string) (model.Tier, error) {
-	switch class {
-	case "", string(types.StorageClassStandard):
+	if class == "" {
 		return model.TierUnset, nil
-	case string(types.StorageClassStandardIa):
-		return model.TierImportant, nil
-	case string(types.StorageClassReducedRedundancy):
-		return model.TierRebuildable, nil
 	}
-	return 0, model.Errorf(model.CodeInvalidArgument, "put",
+	for tier, name := range storageClasses {
+		if name == class {
+			return tier, nil
+		}
+	}
+	return 0, s3err.New(http.StatusBadRequest, "InvalidStorageClass",
 		"the storage class %q does not exist here; there are STANDARD, STANDARD_IA and REDUCED_REDUNDANCY", class)
 }
 
-func classOf(row *messages.FileRow) types.StorageClass {
-	switch model.Tier(row.TierAsked) {
-	case model.TierImportant:
-		return types.StorageClassStandardIa
-	case model.TierRebuildable:
-		return types.StorageClassReducedRedundancy
-	}
-	return types.StorageClassStandard
-}
-
-func modified(row *messages.FileRow) *time.Time {
-	at := time.UnixMilli(row.ModifiedUnixMs).UTC().Truncate(time.Second)
-	return &at
-}
-
-// contentMeta names the metadata that describes the content of a file.
-var contentMeta = []string{
-	metaETag, metaChecksum, metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums,
-}
-
-// sameContent returns the entries of a file's metadata that are named in contentMeta.
-func sameContent(row *messages.FileRow) map[string]string {
-	out := make(map[string]string)
-	for _, name := range contentMeta {
-		if value := row.Meta[name]; value != "" {
-			out[name] = value
-		}
-	}
-	return out
-}
-
-// with returns a copy of metadata with more in it.
-func with(meta, more map[string]string) map[string]string {
-	out := make(map[string]string, len(meta)+len(more))
-	maps.Copy(out, meta)
-	maps.Copy(out, more)
-	return out
-}
-
-// owned copies metadata. The strings of a request lie in buffers that the next one overwrites, and a write may still be
-// on its way to the log when its request has ended.
-func owned(meta map[string]string) map[string]string {
-	out := make(map[string]string, len(meta))
-	for name, value := range meta {
-		out[strings.Clone(name)] = strings.Clone(value)
-	}
-	return out
+// classOf returns the storage class for the tier that a client has asked for.
+func classOf(asked uint32) string {
+	return cmp.Or(storageClasses[model.Tier(asked)], storageClasses[model.TierUnset])
 }

@@ -1,184 +1,158 @@
 package s3
 
 import (
-	"context"
+	"cmp"
+	"maps"
+	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-const bucketsDir = model.RecordsDir + "buckets/"
+const maxBucketsListed = 10_000
 
-// need returns an error if a bucket does not exist. A directory created outside S3 counts as a bucket.
-func (c *caller) need(ctx context.Context, bucket string) error {
-	_, err := c.record(ctx, bucket)
-	return err
+type bucketEntry struct{ Name, CreationDate, BucketRegion string }
+
+func regionOf(record *messages.FileRow) string {
+	return cmp.Or(metaLocation.In(record.GetMeta()), Region)
 }
 
-// empty reports whether a bucket has no file, old version or delete marker.
-func (c *caller) empty(ctx context.Context, bucket string) (bool, error) {
-	page, err := c.entries(ctx, &messages.List{Prefix: "/" + bucket + "/", Of: messages.List_VERSIONS, Limit: 1})
-	return err == nil && len(page.Files) == 0, err
-}
-
-// bucket begins a request that reads a bucket.
-func (f *files) bucket(ctx context.Context, bucket string) (*caller, error) {
-	c, err := f.caller(ctx, model.RoleReadOnly)
-	if err == nil {
-		err = c.need(ctx, bucket)
+// listBuckets lists the buckets that were created, and the directories of the tenant with valid bucket names.
+func (r *request) listBuckets() error {
+	text := cmp.Or(r.param("max-buckets"), strconv.Itoa(maxBucketsListed))
+	most, err := strconv.Atoi(text)
+	if err != nil || most < 1 || most > maxBucketsListed {
+		return s3err.InvalidArgument("max-buckets", text, "Argument max-buckets must be an integer between 1 and 10000.")
 	}
-	return c, err
-}
-
-// ListBuckets lists the buckets that were made, and the directories of the tenant with valid bucket names.
-func (f *files) ListBuckets(
-	ctx context.Context, in s3response.ListBucketsInput,
-) (out s3response.ListAllMyBucketsResult, err error) {
-	c, err := f.caller(ctx, model.RoleReadOnly)
-	if err != nil {
-		return out, f.failure(err)
-	}
-	created := make(map[string]time.Time)
-	for _, root := range []string{"/", bucketsDir} {
-		for after := ""; ; {
-			page, err := c.entries(ctx, &messages.List{Prefix: root, Delimiter: "/", After: after})
-			if err != nil {
-				return out, f.failure(err)
-			}
-			for _, dir := range page.Prefixes {
-				created[strings.Trim(dir, "/")] = createdAt(nil)
-			}
-			for _, file := range page.Files {
-				if name, marked := strings.CutPrefix(file.Path, bucketsDir); marked {
-					created[name] = createdAt(file.Row)
-				}
-			}
-			if after = page.Next; after == "" {
-				break
+	prefix, after, region := r.param("prefix"), r.param("continuation-token"), r.param("bucket-region")
+	records := make(map[string]*messages.FileRow)
+	collect := func(page *messages.ListReply) error {
+		for _, dir := range page.Prefixes {
+			records[strings.Trim(dir, "/")] = nil
+		}
+		for _, file := range page.Files {
+			if name, isRecord := strings.CutPrefix(file.Path, bucketsDir); isRecord {
+				records[name] = file.Row
 			}
 		}
+		return nil
 	}
-	names := make([]string, 0, len(created))
-	for name := range created {
-		if utils.IsValidBucketName(name) && strings.HasPrefix(name, in.Prefix) && name > in.ContinuationToken {
-			names = append(names, name)
+	if err := cmp.Or(r.eachPage("/", "/", collect), r.eachPage(bucketsDir, "/", collect)); err != nil {
+		return err
+	}
+	out := struct {
+		Owner                     *owner
+		Buckets                   struct{ Bucket []bucketEntry }
+		ContinuationToken, Prefix string `xml:",omitempty"`
+	}{Owner: r.owner(), Prefix: prefix}
+	list := &out.Buckets.Bucket
+	for _, name := range slices.Sorted(maps.Keys(records)) {
+		entry := bucketEntry{name, timestamp(createdAt(records[name])), regionOf(records[name])}
+		if !isBucketName(name) || !strings.HasPrefix(name, prefix) || name <= after ||
+			region != "" && region != entry.BucketRegion {
+			continue
 		}
+		if len(*list) == most {
+			out.ContinuationToken = (*list)[most-1].Name
+			break
+		}
+		*list = append(*list, entry)
 	}
-	slices.Sort(names)
-	if most := int(in.MaxBuckets); most > 0 && len(names) > most {
-		names = names[:most]
-		out.ContinuationToken = names[most-1]
-	}
-	for _, name := range names {
-		out.Buckets.Bucket = append(out.Buckets.Bucket, s3response.ListAllMyBucketsEntry{
-			Name: name, CreationDate: created[name], BucketRegion: Region,
-		})
-	}
-	out.Owner, out.Prefix = s3response.CanonicalUser{ID: c.tenant, DisplayName: c.tenant}, in.Prefix
-	return out, nil
+	return r.reply("ListAllMyBucketsResult", out)
 }
 
-// HeadBucket says whether a bucket is there.
-func (f *files) HeadBucket(ctx context.Context, in *s3.HeadBucketInput) (*s3.HeadBucketOutput, error) {
-	if _, err := f.bucket(ctx, *in.Bucket); err != nil {
-		return nil, f.failure(err)
-	}
-	return &s3.HeadBucketOutput{BucketRegion: new(Region)}, nil
+func (r *request) headBucket() error {
+	r.setHeader("x-amz-bucket-region", regionOf(r.record.row))
+	return nil
 }
 
-// CreateBucket makes a bucket; a directory that is there already becomes one with its files.
-func (f *files) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, _ []byte) error {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err != nil {
-		return f.failure(err)
+func (r *request) getLocation() error {
+	return r.reply("LocationConstraint", r.record.setting(metaLocation))
+}
+
+var locationName = regexp.MustCompile(`^[A-Za-z0-9_.-]{0,64}$`)
+
+// createBucket creates a bucket. A directory that is already there becomes one with its files. The location is only a
+// label, which tools such as Terraform read back.
+func (r *request) createBucket() error {
+	var in struct {
+		LocationConstraint string
+		Tags               []tag `xml:"Tags>Tag"`
 	}
-	if in.ObjectLockEnabledForBucket != nil && *in.ObjectLockEnabledForBucket {
-		return notImplemented("objects cannot be locked here")
-	}
-	var tags map[string]string
-	if in.CreateBucketConfiguration != nil {
-		if tags, err = backend.ParseCreateBucketTags(in.CreateBucketConfiguration.Tags); err != nil {
+	if len(r.document) > 0 {
+		if err := r.decode("CreateBucketConfiguration", &in); err != nil {
 			return err
 		}
 	}
-	_, err = c.put(ctx, &model.PutRequest{
-		Tenant: c.tenant, Path: bucketsDir + *in.Bucket, MustNotExist: true, Meta: tagged(nil, tags),
-		Body: strings.NewReader(""),
-	})
-	if model.CodeOf(err) == model.CodePreconditionFailed {
-		return s3err.GetBucketErr(s3err.ErrBucketAlreadyOwnedByYou, *in.Bucket)
+	switch {
+	case strings.Contains(r.bucket, ".-") || strings.Contains(r.bucket, "-."):
+		return errBucketName.With("BucketName", r.bucket)
+	case !locationName.MatchString(in.LocationConstraint):
+		return s3err.New(http.StatusBadRequest, "InvalidLocationConstraint",
+			"The specified location-constraint is not valid").With("LocationConstraint", in.LocationConstraint)
+	case strings.EqualFold(r.field("x-amz-bucket-object-lock-enabled"), "true"):
+		return s3err.Unsupported("objects cannot be locked here")
 	}
-	return f.failure(err)
+	all, err := checkTags(in.Tags, maxBucketTags)
+	if err != nil {
+		return err
+	}
+	var meta model.Meta
+	if meta.Set(metaTags, all.encode()); in.LocationConstraint != Region {
+		meta.Set(metaLocation, in.LocationConstraint)
+	}
+	if err := r.addBucketACL(&meta); err != nil {
+		return err
+	}
+	defer r.records.drop(bucketID{r.Tenant, r.bucket})
+	if err = r.writeRecord(nil, meta); model.CodeOf(err) == model.CodePreconditionFailed {
+		return s3err.New(http.StatusConflict, "BucketAlreadyOwnedByYou",
+			"Your previous request to create the named bucket succeeded and you already own it.").
+			With("BucketName", r.bucket)
+	}
+	if err == nil {
+		r.setHeader("Location", "/"+r.bucket)
+	}
+	return err
 }
 
-// DeleteBucket removes an empty bucket.
-func (f *files) DeleteBucket(ctx context.Context, bucket string) error {
-	c, err := f.caller(ctx, model.RoleReadWrite)
+// deleteBucket removes an empty bucket with its uploads and rules, so that a new bucket of its name starts without them.
+func (r *request) deleteBucket() error {
+	empty, err := r.isEmpty(r.bucket)
 	if err != nil {
-		return f.failure(err)
+		return err
 	}
-	empty, err := c.empty(ctx, bucket)
+	rules, err := r.versioningRules()
 	if err != nil {
-		return f.failure(err)
+		return err
 	}
 	if !empty {
-		if rules, err := c.rules(ctx, bucket); err == nil && len(rules) > 0 {
-			return s3err.GetBucketErr(s3err.ErrVersionedBucketNotEmpty, bucket)
+		text := "The bucket you tried to delete is not empty."
+		if len(rules) > 0 {
+			text += " You must delete all versions in the bucket."
 		}
-		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, bucket)
+		return s3err.New(http.StatusConflict, "BucketNotEmpty", "%s", text).With("BucketName", r.bucket)
 	}
-	if err := c.abortAll(ctx, bucket); err != nil {
-		return f.failure(err)
+	err = r.abortAll()
+	for _, rule := range slices.Backward(rules) {
+		if err == nil && rule.Prefix != "/" {
+			err = r.Store.SetVersioning(r.ctx, &messages.SetVersioning{Tenant: r.Tenant, Prefix: rule.Prefix})
+		}
 	}
-	if err := c.endVersioning(ctx, bucket); err != nil {
-		return f.failure(err)
+	if err == nil {
+		err = r.replaceLifecycle(nil)
 	}
-	if err := c.replaceLifecycle(ctx, bucket, nil); err != nil {
-		return f.failure(err)
-	}
-	defer f.records.drop(bucketID{c.tenant, bucket})
-	if _, err = f.Store.Delete(ctx, c.tenant, bucketsDir+bucket, nil); isNotFound(err) {
-		return s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
-	}
-	return f.failure(err)
-}
-
-// The library calls some of the following methods before a request; clients call them to inspect a bucket.
-
-// GetObjectLockConfiguration says that there is none.
-func (f *files) GetObjectLockConfiguration(_ context.Context, bucket string) ([]byte, error) {
-	return nil, s3err.GetBucketErr(s3err.ErrObjectLockConfigurationNotFound, bucket)
-}
-
-// GetBucketTagging returns the tags of a bucket.
-func (f *files) GetBucketTagging(ctx context.Context, bucket string) (map[string]string, error) {
-	tags, err := f.bucketSetting(ctx, bucket, metaTags, s3err.ErrBucketTaggingNotFound)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return backend.ParseObjectTags(tags)
-}
-
-// PutBucketTagging replaces the tags of a bucket.
-func (f *files) PutBucketTagging(ctx context.Context, bucket string, tags map[string]string) error {
-	return f.setBucketSetting(ctx, bucket, metaTags, tagged(nil, tags)[metaTags])
-}
-
-// DeleteBucketTagging removes the tags of a bucket.
-func (f *files) DeleteBucketTagging(ctx context.Context, bucket string) error {
-	return f.PutBucketTagging(ctx, bucket, nil)
-}
-
-// GetBucketWebsite says that there is none.
-func (f *files) GetBucketWebsite(_ context.Context, bucket string) ([]byte, error) {
-	return nil, s3err.GetBucketErr(s3err.ErrNoSuchWebsiteConfiguration, bucket)
+	defer r.records.drop(bucketID{r.Tenant, r.bucket})
+	if _, err = r.Store.Delete(r.ctx, r.Tenant, bucketsDir+r.bucket, nil); isNotFound(err) {
+		return errNoBucket(r.bucket)
+	}
+	return r.noContent(err)
 }

@@ -3,114 +3,114 @@ package s3
 import (
 	"encoding/base64"
 	"encoding/binary"
-	"iter"
-	"reflect"
+	"encoding/xml"
+	"net/http"
 	"strings"
-	"sync"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/s3api/utils"
-
+	"tiercel/httpapi/s3/checksum"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// defaultKind is the checksum that S3 gives an object whose client sent none.
-const defaultKind = utils.HashTypeCRC64NVME
+const (
+	sumPrefix = "x-amz-checksum-"
+	// The types of checksums: of the whole content, or of the checksums of its parts.
+	fullObject, composite = "FULL_OBJECT", "COMPOSITE"
+)
 
-// kinds of checksums that clients send. Requests and answers have a field for each, such as ChecksumCRC32.
-var kinds = []utils.HashType{
-	utils.HashTypeCRC32, utils.HashTypeCRC32C, utils.HashTypeCRC64NVME, utils.HashTypeSha1, utils.HashTypeSha256,
-	utils.HashTypeSha512,
-	utils.HashTypeMd5, utils.HashTypeXXHASH64, utils.HashTypeXXHASH3, utils.HashTypeXXHASH128,
+// sum is a checksum in base64. A composite one ends with "-" and the number of parts. The zero value is no checksum.
+type sum struct {
+	algorithm checksum.Algorithm
+	value     string
 }
 
-func algorithmOf(kind utils.HashType) types.ChecksumAlgorithm {
-	return types.ChecksumAlgorithm(strings.ToUpper(string(kind)))
+func (s sum) kind() string {
+	if strings.Contains(s.value, "-") {
+		return composite
+	}
+	return fullObject
 }
 
-func kindOf(algorithm types.ChecksumAlgorithm) utils.HashType {
-	return utils.HashType(strings.ToLower(string(algorithm)))
+// stored returns the value of metaChecksum.
+func (s sum) stored() string { return string(s.algorithm) + ":" + s.value }
+
+// MarshalXML writes an element such as ChecksumCRC32, or nothing if there is no value.
+func (s sum) MarshalXML(e *xml.Encoder, start xml.StartElement) error {
+	if s.value == "" {
+		return nil
+	}
+	start.Name.Local = "Checksum" + s.algorithm.Upper()
+	return e.EncodeElement(s.value, start)
 }
 
-// checksumFields caches the results of fieldsOf by type: finding a field by its name is slow.
-var checksumFields sync.Map
+// storedSum returns the checksum of a file. A file that was not stored by S3 shows its CRC32C.
+func storedSum(row *messages.FileRow) sum {
+	if algorithm, value, found := strings.Cut(metaChecksum.In(row.Meta), ":"); found {
+		return sum{checksum.Algorithm(algorithm), value}
+	}
+	return sum{checksum.CRC32C, base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, row.Crc32C))}
+}
 
-// typeField stands for the field ChecksumType among the kinds.
-const typeField utils.HashType = "type"
+// setSum sets the headers of a checksum, unless it has no value. kind may be empty.
+func (r *request) setSum(s sum, kind string) {
+	if s.value != "" {
+		r.setHeader(sumPrefix+string(s.algorithm), s.value)
+		r.setHeader(sumPrefix+"type", kind)
+	}
+}
 
-// fieldsOf returns the struct that message points to, and the index of its field for each kind.
-func fieldsOf(message any) (reflect.Value, map[utils.HashType]int) {
-	value := reflect.ValueOf(message).Elem()
-	cached, _ := checksumFields.Load(value.Type())
-	index, known := cached.(map[utils.HashType]int)
-	if !known {
-		index = make(map[utils.HashType]int)
-		for field := range value.Type().Fields() {
-			if name, found := strings.CutPrefix(field.Name, "Checksum"); found {
-				index[utils.HashType(strings.ToLower(name))] = field.Index[0]
-			}
+var errSeveralSums = s3err.InvalidRequest(
+	"Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
+
+func errFieldValue(name string) error {
+	return s3err.InvalidRequest("Value for %s header is invalid.", name)
+}
+
+func errBadSum(algorithm checksum.Algorithm) error {
+	return s3err.New(http.StatusBadRequest, "BadDigest", "The %s you specified did not match the calculated checksum.",
+		algorithm.Upper())
+}
+
+// sentSum returns the checksum in the headers, or the zero value. ofParts allows a composite one.
+func (r *request) sentSum(ofParts bool) (sent sum, err error) {
+	for _, f := range r.amz {
+		name, found := strings.CutPrefix(f.Name, sumPrefix)
+		if !found || name == "type" || name == "algorithm" || name == "mode" {
+			continue
 		}
-		checksumFields.Store(value.Type(), index)
-	}
-	return value, index
-}
-
-// sentChecksums yields the checksums in a request or an answer.
-func sentChecksums(message any) iter.Seq2[utils.HashType, string] {
-	return func(yield func(utils.HashType, string) bool) {
-		value, index := fieldsOf(message)
-		for _, kind := range kinds {
-			sum, _ := value.Field(index[kind]).Interface().(*string)
-			if sum != nil && *sum != "" && !yield(kind, *sum) {
-				return
-			}
+		algorithm, known := checksum.Parse(name)
+		switch {
+		case !known:
+			return sum{}, s3err.InvalidRequest("The algorithm type you specified in x-amz-checksum- header is invalid.")
+		case sent.algorithm != "":
+			return sum{}, errSeveralSums
 		}
+		sent = sum{algorithm, f.Value}
 	}
+	bare, count, counted := strings.Cut(sent.value, "-")
+	if sent.algorithm != "" && (!sent.algorithm.Valid(bare) ||
+		counted && (!ofParts || count == "" || strings.Trim(count, "0123456789") != "")) {
+		return sum{}, errFieldValue(sumPrefix + string(sent.algorithm))
+	}
+	return sent, nil
 }
 
-// sentChecksum returns the first of sentChecksums; empty: there is none.
-func sentChecksum(message any) (kind utils.HashType, sum string) {
-	for kind, sum := range sentChecksums(message) {
-		return kind, sum
+// algorithmIn returns the algorithm that a header names, or "" if the request lacks the header.
+func (r *request) algorithmIn(field string) (checksum.Algorithm, error) {
+	name := r.field(field)
+	algorithm, known := checksum.Parse(name)
+	if name != "" && !known {
+		return "", s3err.InvalidRequest("Checksum algorithm provided is unsupported. Please try again with any of the " +
+			"valid types: [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]")
 	}
-	return "", ""
+	return algorithm, nil
 }
 
-// setChecksum puts the checksum of a file into an answer. A file that was not stored by S3 shows its CRC32C.
-func setChecksum(answer any, row *messages.FileRow) {
-	kind, sum := storedChecksum(row)
-	setSum(answer, kind, sum)
-}
-
-// setSum puts a checksum into a request or an answer, unless it is empty.
-func setSum(message any, kind utils.HashType, sum string) {
-	if sum == "" {
-		return
+// sumKind returns the value of x-amz-checksum-type, or "".
+func (r *request) sumKind() (string, error) {
+	kind := strings.ToUpper(r.field(sumPrefix + "type"))
+	if kind != "" && kind != fullObject && kind != composite {
+		return "", errFieldValue(sumPrefix + "type")
 	}
-	value, index := fieldsOf(message)
-	if i, found := index[kind]; found {
-		value.Field(i).Set(reflect.ValueOf(new(sum)))
-	}
-	if i, found := index[typeField]; found && value.Field(i).Kind() == reflect.String {
-		value.Field(i).SetString(string(typeOf(sum)))
-	}
-}
-
-// typeOf tells whether a checksum is of the whole content, or of the checksums of its parts.
-func typeOf(sum string) types.ChecksumType {
-	if strings.Contains(sum, "-") {
-		return types.ChecksumTypeComposite
-	}
-	return types.ChecksumTypeFullObject
-}
-
-func storedChecksum(row *messages.FileRow) (kind utils.HashType, sum string) {
-	if kind, sum, found := strings.Cut(row.Meta[metaChecksum], ":"); found {
-		return utils.HashType(kind), sum
-	}
-	return utils.HashTypeCRC32C, ownChecksum(row.Crc32C)
-}
-
-func ownChecksum(crc uint32) string {
-	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc))
+	return kind, nil
 }

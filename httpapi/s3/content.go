@@ -1,107 +1,194 @@
 package s3
 
 import (
+	"cmp"
 	"crypto/md5"
-	"encoding/base64"
 	"encoding/hex"
 	"hash"
 	"io"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/minio/crc64nvme"
-	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
+	"net/http"
+	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/checksum"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/signature"
 )
 
-// content is a body on its way into the store, with the sums that S3 keeps of it.
+// content is a body on its way into the store. It computes the sums that S3 keeps, and withholds the last bytes of a
+// body that does not match the sums that its client sent.
 type content struct {
-	body io.Reader
-	kind utils.HashType // empty: it has no checksum
-	sum  func() string  // of that kind, once the body was read
-	md5  hash.Hash
-	crc  hash.Hash // of defaultKind; nil if it is not needed
+	body    io.Reader
+	size    int64              // -1: unknown
+	sent    sum                // its value is empty if it comes in a trailer, or if the client sent none
+	trailer *signature.Payload // nil if there is no checksum in a trailer
+	sentMD5 string             // Content-MD5
+
+	md5, hash hash.Hash // hash is that of sent.algorithm, or nil
+	extra     hash.Hash // of checksum.Default, or nil
+	read      int64
+	err       error // that ended it, io.EOF included
 }
 
-// newContent computes a checksum of a kind for a body. If sent is not empty, reading fails unless it matches.
-func newContent(body io.Reader, kind utils.HashType, sent string) (*content, error) {
-	trailer, chunked := body.(middlewares.ChecksumReader)
-	if chunked {
-		body = refuseBrokenChunks(body)
+// openBody validates what the headers say about the body, and reads it unless it is the content of an object.
+func (r *request) openBody() (err error) {
+	if r.content != nil || r.op.access == preflight {
+		return nil
 	}
-	c := &content{body: body, kind: kind, md5: md5.New()}
-	switch {
-	case chunked && trailer.Algorithm() != "": // the library verifies it
-		c.kind, c.sum = kindOf(types.ChecksumAlgorithm(trailer.Algorithm())), trailer.Checksum
-	case kind == defaultKind:
-		c.sum = c.defaultSum
-		c.addDefaultSum(sent)
-	case kind != "":
-		summed, err := utils.NewHashReader(body, sent, kind)
-		if err != nil {
+	if err := r.checkFields(); err != nil {
+		return err
+	}
+	if r.op.body == bodyNone {
+		if size := r.http.Request.Header.ContentLength(); r.op.access == copiesObject && size > 0 {
+			return s3err.InvalidRequest(
+				"The request included a body. Requests of this type must not include a non-empty body.")
+		}
+		return nil
+	}
+	if r.content, err = r.newContent(); err != nil || r.op.body < 0 {
+		return err
+	}
+	limit := int64(r.op.body)
+	if r.content.size >= 0 {
+		limit = min(limit, r.content.size)
+	}
+	if r.content.size > limit {
+		return s3err.EntityTooLarge.With("ProposedSize", r.content.size).With("MaxSizeAllowed", limit)
+	}
+	if err := r.front.Reserve(limit); err != nil {
+		return err
+	}
+	r.content.begin(r.content.sent.algorithm)
+	if r.document, err = io.ReadAll(io.LimitReader(r.content, limit+1)); int64(len(r.document)) > limit {
+		return s3err.EntityTooLarge.With("MaxSizeAllowed", limit)
+	}
+	return err
+}
+
+func (r *request) newContent() (c *content, err error) {
+	c = &content{size: -1, sentMD5: r.field("content-md5")}
+	if c.sentMD5 != "" && !checksum.MD5.Valid(c.sentMD5) {
+		return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").
+			With("Content-MD5", c.sentMD5)
+	}
+	if r.op.action != putObject || r.op.body < 0 { // the checksum of a completion is that of the object
+		if c.sent, err = r.sentSum(false); err != nil {
 			return nil, err
 		}
-		c.body, c.sum = summed, summed.Sum
+	}
+	if r.form != nil {
+		c.body = r.form.File
+		return c, nil
+	}
+	payload, err := signature.OpenPayload(r.front.Body(), &r.http.Request.Header, r.signed)
+	if err != nil {
+		return nil, err
+	}
+	if c.body, c.size = payload, payload.Size; payload.TrailerName != "" {
+		algorithm, known := checksum.Parse(strings.TrimPrefix(payload.TrailerName, sumPrefix))
+		switch {
+		case !known || !strings.HasPrefix(payload.TrailerName, sumPrefix):
+			return nil, s3err.InvalidRequest("The value specified in the x-amz-trailer header is not supported")
+		case c.sent.algorithm != "":
+			return nil, errSeveralSums
+		}
+		c.sent.algorithm, c.trailer = algorithm, payload
+	}
+	const field = "x-amz-sdk-checksum-algorithm"
+	switch named, err := r.algorithmIn(field); {
+	case err != nil || named == "" || r.op.body > 0:
+		return c, err
+	case c.sent.algorithm == "":
+		return nil, s3err.InvalidRequest(
+			"%s specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.", field)
+	case named != c.sent.algorithm:
+		return nil, errFieldValue(field)
 	}
 	return c, nil
 }
 
-// refuseBrokenChunks turns a panic of the library's chunk decoder into an error. A negative chunk size causes one.
-func refuseBrokenChunks(decoder io.Reader) io.Reader {
-	return readFunc(func(p []byte) (_ int, err error) {
-		defer func() {
-			if recover() != nil {
-				err = s3err.GetAPIError(s3err.ErrIncompleteBody)
-			}
-		}()
-		return decoder.Read(p)
-	})
-}
-
-// addDefaultSum computes the checksum of defaultKind. The library's own code for it uses no vector instructions.
-func (c *content) addDefaultSum(sent string) {
-	body := c.body
-	c.crc = crc64nvme.New()
-	c.body = readFunc(func(p []byte) (int, error) {
-		n, err := body.Read(p)
-		c.crc.Write(p[:n])
-		if err == io.EOF && sent != "" && sent != c.defaultSum() {
-			err = s3err.GetChecksumBadDigestErr(algorithmOf(defaultKind))
-		}
-		return n, err
-	})
-}
-
-func (c *content) defaultSum() string { return base64.StdEncoding.EncodeToString(c.crc.Sum(nil)) }
-
-// into makes the content the body of a write.
-func (c *content) into(req *model.PutRequest) *model.PutRequest {
-	left := req.Size
-	sized := readFunc(func(p []byte) (int, error) {
-		n, err := c.body.Read(p)
-		if left -= int64(n); req.Size >= 0 && (left < 0 || left > 0 && err == io.EOF) {
-			return 0, s3err.GetAPIError(s3err.ErrContentLengthMismatch)
-		}
-		return n, err
-	})
-	req.Body, req.Digest, req.Late = endOnce(sized), c.md5, c.late
-	return req
-}
-
-// late returns the metadata that is known once the body was read.
-func (c *content) late() map[string]string {
-	meta := map[string]string{metaETag: hex.EncodeToString(c.md5.Sum(nil))}
-	if c.kind != "" {
-		meta[metaChecksum] = string(c.kind) + ":" + c.sum()
+// begin chooses the checksum to compute, if the client has sent none. "" is none.
+func (c *content) begin(algorithm checksum.Algorithm) {
+	c.md5, c.sent.algorithm = md5.New(), cmp.Or(c.sent.algorithm, algorithm)
+	if c.sent.algorithm != "" {
+		c.hash = c.sent.algorithm.New()
 	}
-	if c.crc != nil && c.kind != defaultKind {
-		meta[metaDefaultSum] = c.defaultSum()
+}
+
+// into makes the content the body of a write. begin must have been called.
+func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
+	if c.size == 0 { // the store need not read an empty body
+		if _, err := c.Read(make([]byte, 1)); err != io.EOF {
+			return nil, cmp.Or(err, error(s3err.IncompleteBody))
+		}
+	}
+	if req.Body, req.Size, req.Late = c, c.size, c.late; c.sentMD5 == "" {
+		req.Digest = c.md5 // the store computes it while it writes to disk
+	}
+	return req, nil
+}
+
+// Read implements io.Reader.
+func (c *content) Read(p []byte) (n int, err error) {
+	if c.err != nil {
+		return 0, c.err
+	}
+	n, err = c.body.Read(p)
+	if c.read += int64(n); c.hash != nil {
+		c.hash.Write(p[:n])
+	}
+	if c.extra != nil {
+		c.extra.Write(p[:n])
+	}
+	if c.sentMD5 != "" {
+		c.md5.Write(p[:n])
+	}
+	if err == io.EOF {
+		err = cmp.Or(c.verify(), io.EOF)
+	}
+	if c.err = err; err != nil && err != io.EOF {
+		return 0, err
+	}
+	return n, err
+}
+
+// verify compares the sums of a body that has ended.
+func (c *content) verify() error {
+	if c.size >= 0 && c.read != c.size {
+		return s3err.IncompleteBody
+	}
+	if c.sentMD5 != "" && checksum.Encode(c.md5) != c.sentMD5 {
+		return s3err.New(http.StatusBadRequest, "BadDigest",
+			"The Content-MD5 you specified did not match what we received.").
+			With("ExpectedDigest", c.sentMD5).With("CalculatedDigest", checksum.Encode(c.md5))
+	}
+	if c.trailer != nil {
+		if c.sent.value = c.trailer.TrailerValue(); !c.sent.algorithm.Valid(c.sent.value) {
+			return s3err.InvalidRequest("Value for %s trailing header is invalid.", c.trailer.TrailerName)
+		}
+	}
+	if c.sent.value != "" && c.sent.value != checksum.Encode(c.hash) {
+		return errBadSum(c.sent.algorithm)
+	}
+	return nil
+}
+
+// late returns the system attributes that are known once the body was read.
+func (c *content) late() map[string]string {
+	meta := map[string]string{string(metaETag): hex.EncodeToString(c.md5.Sum(nil))}
+	if c.hash != nil {
+		meta[string(metaChecksum)] = sum{c.sent.algorithm, checksum.Encode(c.hash)}.stored()
+	}
+	if c.extra != nil {
+		meta[string(metaDefaultSum)] = checksum.Encode(c.extra)
 	}
 	return meta
 }
 
-type readFunc func([]byte) (int, error)
-
-func (f readFunc) Read(p []byte) (int, error) { return f(p) }
+// failure returns the client's fault if the body had one, and err otherwise.
+func (c *content) failure(err error) error {
+	if err != nil && c.err != nil && c.err != io.EOF {
+		return c.err
+	}
+	return err
+}

@@ -2,191 +2,179 @@ package s3
 
 import (
 	"cmp"
-	"context"
-	"net/url"
+	"maps"
+	"path"
+	"strconv"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
-
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/checksum"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// CopyObject stores the content of one object as another. A copy onto itself with REPLACE changes only the attributes.
-func (f *files) CopyObject(
-	ctx context.Context, in s3response.CopyObjectInput,
-) (out s3response.CopyObjectOutput, err error) {
-	row, err := f.copyObject(ctx, &in, &out)
-	if err != nil {
-		return out, f.failure(err)
-	}
-	out.CopyObjectResult = &s3response.CopyObjectResult{ETag: new(etagOf(row)), LastModified: modified(row)}
-	out.VersionId = textOrNil(versionHeader(row))
-	setChecksum(out.CopyObjectResult, row)
-	return out, nil
+// copyTries bounds the attempts at a copy whose source is replaced meanwhile.
+const copyTries = 8
+
+type copyResult struct {
+	ETag, LastModified string
+	Sum                sum
+	ChecksumType       string `xml:",omitempty"`
 }
 
-func (f *files) copyObject(
-	ctx context.Context, in *s3response.CopyObjectInput, out *s3response.CopyObjectOutput,
-) (*messages.FileRow, error) {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err != nil {
-		return nil, err
+// copying is a CopyObject.
+type copying struct {
+	*request
+	wanted                     *attributes
+	replacesMeta, replacesTags bool
+	algorithm                  checksum.Algorithm // "": that of the source
+	shares                     bool               // the copy may refer to the records of its source
+}
+
+// copyObject stores the content of one object as another. A copy onto itself changes only the attributes.
+func (r *request) copyObject() (err error) {
+	c := &copying{request: r, shares: true}
+	if c.replacesMeta, err = r.replaces("metadata"); err != nil {
+		return err
 	}
-	if err := refuseUnsupported(ctx, in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus != ""); err != nil {
-		return nil, err
+	if c.replacesTags, err = r.replaces("tagging"); err != nil {
+		return err
 	}
-	source, row, err := c.source(ctx, *in.CopySource, in.ExpectedSourceBucketOwner, backend.PreConditions{
-		IfMatch: in.CopySourceIfMatch, IfNoneMatch: in.CopySourceIfNoneMatch, IfModSince: in.CopySourceIfModifiedSince,
-		IfUnmodeSince: in.CopySourceIfUnmodifiedSince,
-	})
-	if err != nil {
-		return nil, err
+	if c.algorithm, err = r.algorithmIn(sumPrefix + "algorithm"); err != nil {
+		return err
 	}
-	out.CopySourceVersionId = textOrNil(versionHeader(row))
-	byVersion := strings.Contains(*in.CopySource, "?versionId=")
-	path, err := pathOf(*in.Bucket, *in.Key)
-	if err != nil {
-		return nil, err
+	if c.wanted, err = r.attributes(); err != nil {
+		return err
 	}
-	tier, err := requestedTier(string(in.StorageClass))
-	if err != nil {
-		return nil, err
-	}
-	kind, meta, err := copyAttributes(ctx, in, row)
-	if err != nil {
-		return nil, err
-	}
-	replaces := in.MetadataDirective == types.MetadataDirectiveReplace
-	r, req := requestOf(ctx), &model.PutRequest{Tenant: c.tenant, Path: path, Tier: tier}
-	match, noneMatch := textOrNil(r.header("If-Match")), textOrNil(r.header("If-None-Match"))
-	if err := c.conditions(ctx, path, match, noneMatch, req); err != nil {
-		return nil, err
-	}
-	hasKind, _ := storedChecksum(row)
-	sumKind := cmp.Or(kindOf(in.ChecksumAlgorithm), hasKind)
-	if source == path && uint32(tier) == row.TierAsked && sumKind == hasKind {
-		switch same := !replaces && in.TaggingDirective != types.TaggingDirectiveReplace; {
-		case same && !byVersion && !row.Old():
-			return nil, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
-		case req.MustNotExist || req.IfMatch: // only an ordinary copy checks conditions when it is applied
-		case same && row.Old():
-			// While versioning is suspended a restore is refused, and S3 wants an ordinary copy.
-			if restored, err := c.restore(ctx, path, row); model.CodeOf(err) != model.CodeConflict {
-				return restored, err
-			}
-		case !row.Old():
-			return c.change(ctx, path, row, kind, meta)
+	row, err := c.copy()
+	// Sharing fails if the source is replaced before the copy is committed. Copying its bytes does not.
+	for try := 1; try < copyTries && (changed(err) || isNotFound(err) && r.source.row != nil); try++ {
+		if c.shares, err = try < 2, r.authorizeSource(); err == nil {
+			row, err = c.copy()
 		}
 	}
-	req.ContentType, req.Meta = kind, meta
-	if !byVersion { // otherwise the copy is of that version, whether or not it is still the current one
-		req.Source, req.SourceVersion = source, row.Version
+	if err != nil {
+		return err
 	}
-	return c.copyContent(ctx, source, row, sumKind, req)
+	r.setHeader(headerVersion, versionHeader(row))
+	r.setHeader("x-amz-copy-source-version-id", versionHeader(r.source.row))
+	stored := storedSum(row)
+	return r.reply("CopyObjectResult", copyResult{etagOf(row), timestamp(modified(row)), stored, stored.kind()})
+}
+
+// replaces reports whether a directive is REPLACE.
+func (r *request) replaces(what string) (bool, error) {
+	field := "x-amz-" + what + "-directive"
+	directive := r.field(field)
+	if directive != "" && directive != "COPY" && directive != "REPLACE" {
+		return false, s3err.InvalidArgument(field, directive, "Unknown %s directive.", what)
+	}
+	return directive == "REPLACE", nil
+}
+
+// sourceRow returns the row of the source of a copy, if it meets the conditions of the request.
+func (r *request) sourceRow() (*messages.FileRow, error) {
+	row, err := r.existing(r.source)
+	if err != nil {
+		return nil, err
+	}
+	fresh, err := r.checkRead(fieldCopySource+"-", row)
+	if fresh {
+		err = errCondition(fieldCopySource + "-If-None-Match")
+	}
+	return row, err
+}
+
+func (c *copying) copy() (*messages.FileRow, error) {
+	row, err := c.sourceRow()
+	if err != nil {
+		return nil, err
+	}
+	algorithm := cmp.Or(c.algorithm, storedSum(row).algorithm)
+	sameSum, a := algorithm == storedSum(row).algorithm, c.merge(row)
+	req, err := a.request()
+	if err == nil {
+		err = c.addConditions(req)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if c.source.path == a.path && uint32(a.tier) == row.TierAsked && sameSum {
+		switch same := !c.replacesMeta && !c.replacesTags && c.wanted.meta.System[metaRedirect] == ""; {
+		case same && c.source.version == "":
+			return nil, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to " +
+				"itself without changing the object's metadata, storage class, website redirect location or " +
+				"encryption attributes.")
+		case req.MustNotExist || req.IfMatch: // only an ordinary copy checks conditions when it is applied
+		case !row.Old():
+			return c.change(row, req)
+		case same && a.meta.System[metaACL] == metaACL.In(row.Meta):
+			// While versioning is suspended a restore is rejected, and S3 wants an ordinary copy.
+			if restored, err := c.restore(row); model.CodeOf(err) != model.CodeConflict {
+				return restored, err
+			}
+		}
+	}
+	return c.copyContent(row, algorithm, req)
+}
+
+// merge returns the attributes of the copy of a row. A redirect and an ACL are never copied.
+func (c *copying) merge(row *messages.FileRow) *attributes {
+	a, old := *c.wanted, model.DecodeMeta(row.Meta)
+	if a.meta.System = maps.Clone(a.meta.System); !c.replacesMeta {
+		a.contentType, a.meta.User, a.meta.Headers = row.ContentType, old.User, old.Headers
+	}
+	if !c.replacesTags {
+		a.meta.Set(metaTags, old.System[metaTags])
+	}
+	for _, key := range contentKeys {
+		a.meta.Set(key, old.System[key])
+	}
+	return &a
 }
 
 // copyContent stores req with the content of a row. A copy counts as stored in one piece, so its sums are computed
-// unless the source was stored like that, with the same kind of checksum.
-func (c *caller) copyContent(
-	ctx context.Context, source string, row *messages.FileRow, sumKind utils.HashType, req *model.PutRequest,
+// unless the source was stored like that, with the same algorithm.
+func (c *copying) copyContent(
+	row *messages.FileRow, algorithm checksum.Algorithm, req *model.PutRequest,
 ) (*messages.FileRow, error) {
-	read, err := c.Store.Content(ctx, c.tenant, source, row, 0, row.SizeBytes)
+	body, err := c.Store.Content(c.ctx, c.Tenant, c.source.path, row, 0, row.SizeBytes)
 	if err != nil {
 		return nil, err
 	}
-	defer read.Close()
-	req.Size, req.Checksum, req.Body = int64(row.SizeBytes), &row.Crc32C, read
-	req.CopyOf = &model.Source{Path: source, VersionID: row.VersionID()}
-	etag := row.Meta[metaETag]
-	if hasKind, _ := storedChecksum(row); etag != "" && !strings.Contains(etag, "-") && sumKind == hasKind {
-		if sum := row.Meta[metaDefaultSum]; sum != "" {
-			req.Meta[metaDefaultSum] = sum
-		}
-		return c.put(ctx, req)
+	defer body.Close()
+	if req.Size, req.Checksum, req.Body = int64(row.SizeBytes), &row.Crc32C, body; c.shares {
+		req.CopyOf = &model.Source{Path: c.source.path, VersionID: row.VersionID()}
 	}
-	for _, name := range contentMeta {
-		delete(req.Meta, name)
+	if c.source.path == req.Path && c.source.version == "" { // it must not undo a write that came in between
+		req.Source, req.SourceVersion = req.Path, row.Version
 	}
-	body, err := newContent(read, sumKind, "")
-	if err != nil {
-		return nil, err
+	if metaETag.In(row.Meta) != "" && partCount(row) == 0 && algorithm == storedSum(row).algorithm {
+		return c.put(req)
 	}
-	return c.put(ctx, body.into(req))
-}
-
-// copyAttributes returns the content type and the metadata for a copy of a row.
-func copyAttributes(
-	ctx context.Context, in *s3response.CopyObjectInput, row *messages.FileRow,
-) (string, map[string]string, error) {
-	kind, meta := row.ContentType, row.Meta
-	replaces := in.MetadataDirective == types.MetadataDirectiveReplace
-	if replaces {
-		in.Metadata = with(requestOf(ctx).meta, in.Metadata)
-		a := attributes{
-			in.Metadata, in.ContentEncoding, in.ContentDisposition, in.ContentLanguage, in.CacheControl, in.Expires,
-			in.WebsiteRedirectLocation, nil,
-		}
-		kind, meta = *in.ContentType, with(a.meta(), sameContent(row))
+	for _, key := range contentKeys {
+		delete(req.Meta, string(key))
 	}
-	meta = with(meta, nil)
-	if !replaces {
-		delete(meta, metaRedirect) // a redirect is not copied
-	}
-	if in.TaggingDirective == types.TaggingDirectiveReplace {
-		if err := checkTags(in.Tagging); err != nil {
-			return "", nil, err
-		}
-		meta = with(meta, map[string]string{metaTags: backend.GetStringFromPtr(in.Tagging)})
-	} else if tags := row.Meta[metaTags]; tags != "" {
-		meta = with(meta, map[string]string{metaTags: tags})
-	}
-	return kind, meta, nil
-}
-
-// source finds the object that a request wants a copy of.
-func (c *caller) source(
-	ctx context.Context, header string, owner *string, conditions backend.PreConditions,
-) (path string, row *messages.FileRow, err error) {
-	bucket, key, version, err := backend.ParseCopySource(header)
-	if err != nil {
-		return "", nil, err
-	}
-	if owner != nil && *owner != "" && *owner != c.tenant {
-		return "", nil, s3err.GetAPIError(s3err.ErrAccessDenied)
-	}
-	if err := c.need(ctx, bucket); err != nil {
-		return "", nil, err
-	}
-	if path, err = pathToRead(bucket, key); err != nil {
-		return "", nil, err
-	}
-	if row, err = c.statVersion(ctx, path, version); err != nil {
-		return "", nil, versionError(ctx, err, key, version)
-	}
-	return path, row, backend.EvaluatePreconditions(etagOf(row), *modified(row), conditions)
+	summed := &content{body: body, size: req.Size}
+	summed.begin(algorithm)
+	return c.putContent(summed, req)
 }
 
 // change replaces the attributes of a file.
-func (c *caller) change(
-	ctx context.Context, path string, row *messages.FileRow, kind string, meta map[string]string,
-) (*messages.FileRow, error) {
-	dir, name := path[:strings.LastIndexByte(path, '/')], path[strings.LastIndexByte(path, '/')+1:]
-	return c.compose(ctx, &messages.ComposeFile{Directory: dir,
-		Parts: []*messages.ComposePart{{Name: name, Version: row.Version}}, File: &messages.FileAttributes{
-			Tenant: c.tenant, Path: path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: kind, Meta: meta,
-			SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
-		}})
+func (c *copying) change(row *messages.FileRow, req *model.PutRequest) (*messages.FileRow, error) {
+	return c.compose(&messages.ComposeFile{
+		Directory: path.Dir(req.Path), Parts: []*messages.ComposePart{{Name: path.Base(req.Path), Version: row.Version}},
+		File: &messages.FileAttributes{
+			Tenant: c.Tenant, Path: req.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: req.ContentType,
+			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
+		},
+	})
 }
 
 // restore makes an old version the current one, as a new version. Its content is not copied.
-func (c *caller) restore(ctx context.Context, path string, row *messages.FileRow) (*messages.FileRow, error) {
-	result, err := c.Store.ChangeVersion(ctx, &messages.ChangeVersion{
-		Tenant: c.tenant, Path: path, VersionId: row.VersionID(), Action: messages.ChangeVersion_RESTORE,
+func (c *copying) restore(row *messages.FileRow) (*messages.FileRow, error) {
+	result, err := c.Store.ChangeVersion(c.ctx, &messages.ChangeVersion{
+		Tenant: c.Tenant, Path: c.source.path, VersionId: row.VersionID(), Action: messages.ChangeVersion_RESTORE,
 	})
 	if err != nil {
 		return nil, err
@@ -197,63 +185,52 @@ func (c *caller) restore(ctx context.Context, path string, row *messages.FileRow
 	}, nil
 }
 
-// compose joins files into one and returns its row.
-func (c *caller) compose(ctx context.Context, m *messages.ComposeFile) (*messages.FileRow, error) {
-	m.File.ContentType, m.File.Meta = strings.Clone(m.File.ContentType), owned(m.File.Meta)
-	result, err := c.Store.Compose(ctx, m)
-	if err == nil {
-		err = result.Err("compose")
-	}
+// copyPart stores a range of an object as a part of an upload.
+func (r *request) copyPart() error {
+	number, upload, err := r.findPart()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	f := m.File
-	return &messages.FileRow{
-		Version: result.Version, SizeBytes: f.SizeBytes, Crc32C: f.Crc32C, Tier: f.Tier, TierAsked: f.TierAsked,
-		ModifiedUnixMs: result.ModifiedUnixMs, ContentType: f.ContentType, Meta: f.Meta, Versioned: result.Versioned,
-	}, nil
-}
-
-// GetObjectTagging returns the tags of an object.
-func (f *files) GetObjectTagging(ctx context.Context, bucket, object, version string) (map[string]string, error) {
-	_, _, row, err := f.object(ctx, bucket, object, version, model.RoleReadOnly)
+	row, err := r.sourceRow()
 	if err != nil {
-		return nil, f.failure(err)
+		return err
 	}
-	return backend.ParseObjectTags(row.Meta[metaTags])
-}
-
-// PutObjectTagging replaces the tags of an object. Its version, ETag and time stay.
-func (f *files) PutObjectTagging(ctx context.Context, bucket, object, version string, tags map[string]string) error {
-	c, path, row, err := f.object(ctx, bucket, object, version, model.RoleReadWrite)
+	s, err := parseSourceRange(r.field(fieldCopySource+"-range"), row.SizeBytes)
 	if err != nil {
-		return f.failure(err)
+		return err
 	}
-	change := &messages.ChangeVersion{
-		Tenant: c.tenant, Path: path, Action: messages.ChangeVersion_SET_META, MetaName: metaTags,
-		MetaValue: tagged(nil, tags)[metaTags],
+	body, err := r.Store.Content(r.ctx, r.Tenant, r.source.path, row, s.from, s.length)
+	if err != nil {
+		return err
 	}
-	if version != "" {
-		change.VersionId = row.VersionID()
+	defer body.Close()
+	algorithm, _ := announced(upload)
+	part, err := r.putPart(upload, number, &content{body: body, size: int64(s.length), sent: sum{algorithm: algorithm}})
+	if err != nil {
+		return err
 	}
-	_, err = c.Store.ChangeVersion(ctx, change)
-	return f.failure(versionError(ctx, err, object, version))
+	r.setHeader("x-amz-copy-source-version-id", versionHeader(row))
+	return r.reply("CopyPartResult",
+		copyResult{ETag: etagOf(part), LastModified: timestamp(modified(part)), Sum: partSum(part)})
 }
 
-// tagged returns metadata with other tags.
-func tagged(meta, tags map[string]string) map[string]string {
-	query := make(url.Values, len(tags))
-	for name, value := range tags {
-		query.Set(name, value)
+// parseSourceRange reads x-amz-copy-source-range. Unlike Range, it must be valid and lie within the source.
+func parseSourceRange(header string, size uint64) (span, error) {
+	const field = fieldCopySource + "-range"
+	if header == "" {
+		return span{0, size}, nil
 	}
-	meta = with(meta, map[string]string{metaTags: query.Encode()})
-	if len(tags) == 0 {
-		delete(meta, metaTags)
+	spec, inBytes := strings.CutPrefix(header, "bytes=")
+	first, last, ranged := strings.Cut(spec, "-")
+	from, badFirst := strconv.ParseUint(first, 10, 63)
+	to, badLast := strconv.ParseUint(cmp.Or(last, strconv.FormatUint(max(size, from+1)-1, 10)), 10, 63)
+	switch {
+	case !inBytes || !ranged || badFirst != nil || badLast != nil || to < from:
+		return span{}, s3err.InvalidArgument(field, header, "The %s value must be of the form bytes=first-last where "+
+			"first and last are the zero-based offsets of the first and last bytes to copy", field)
+	case to >= size:
+		return span{}, s3err.InvalidArgument(field, header, "Range specified is not valid for source object of size: %d",
+			size)
 	}
-	return meta
-}
-
-// DeleteObjectTagging removes the tags of an object.
-func (f *files) DeleteObjectTagging(ctx context.Context, bucket, object, version string) error {
-	return f.PutObjectTagging(ctx, bucket, object, version, nil)
+	return span{from, to - from + 1}, nil
 }

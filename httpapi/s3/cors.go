@@ -1,59 +1,57 @@
 package s3
 
 import (
-	"bytes"
-	"cmp"
-	"context"
-	"strings"
-
-	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/s3err"
+	"tiercel/httpapi/s3/cors"
+	"tiercel/httpapi/s3/signature"
 )
 
-// GetBucketCors returns the CORS rules of a bucket. The library also calls it for a preflight and for each request with
-// an Origin, in some cases before it checks the signature. The rules then only choose headers of the response.
-func (f *files) GetBucketCors(ctx context.Context, bucket string) ([]byte, error) {
-	r := requestOf(ctx)
-	if r.action == auth.GetBucketCorsAction {
-		text, err := f.bucketSetting(ctx, bucket, metaCORS, s3err.ErrNoSuchCORSConfiguration)
-		return []byte(text), err
+// corsRules returns the CORS rules of the bucket, or nil. A request that was not authenticated gets the rules in the
+// tenant of the key that it claims. They only choose headers of the response.
+func (r *request) corsRules() (*cors.Config, error) {
+	if r.Tenant == "" && isBucketName(r.bucket) {
+		claimed, _ := r.identify(signature.ClaimedKey(&r.wire), r.param(paramTenant)) // no tenant after an error
+		r.Tenant = claimed.Tenant
 	}
-	c, err := f.identify(cmp.Or(accessKey(ctx), r.claimedKey()), r.query(tenantParameter))
+	if r.Tenant == "" {
+		return nil, nil
+	}
+	b, err := r.recordOf(r.bucket)
+	if b == nil {
+		return nil, err
+	}
+	return b.cors, nil
+}
+
+func (r *request) preflight() error {
+	rules, err := r.corsRules()
 	if err != nil {
-		return nil, s3err.GetAPIError(s3err.ErrNoSuchCORSConfiguration)
+		return err
 	}
-	record, err := c.record(ctx, bucket)
-	switch {
-	case codeOf(err) == "NoSuchBucket" || err == nil && record.setting(metaCORS) == "":
-		return nil, s3err.GetAPIError(s3err.ErrNoSuchCORSConfiguration)
-	case err != nil:
-		return nil, f.failure(err)
+	return rules.Preflight(&r.http.Request.Header, &r.http.Response.Header)
+}
+
+// addCORSHeaders lets a page read the response, also an error. If the rules cannot be read, the page cannot.
+func (r *request) addCORSHeaders() {
+	rules, _ := r.corsRules()
+	rules.Apply(string(r.http.Request.Header.Peek("Origin")), r.method, &r.http.Response.Header)
+}
+
+func (r *request) getCORS() error {
+	text, err := r.setting(metaCORS, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
+	if err != nil {
+		return err
 	}
-	return []byte(record.setting(metaCORS)), nil
-}
-
-// addCORSNamespace adds the XML namespace that the library leaves out of a bucket's rules.
-func (r *request) addCORSNamespace() {
-	if response := &r.http.Response; r.action == auth.GetBucketCorsAction {
-		const root = `<CORSConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`
-		body := bytes.Replace(response.Body(), []byte("<CORSConfiguration>"), []byte(root), 1)
-		writeXML(response, response.StatusCode(), body)
+	rules, err := cors.Parse([]byte(text))
+	if err != nil {
+		return err
 	}
+	return r.replyRaw("application/xml", rules.XML())
 }
 
-// claimedKey returns the access key that a request names, or "". The signature may be wrong.
-func (r *request) claimedKey() string {
-	_, credential, _ := strings.Cut(r.header("Authorization"), "Credential=")
-	access, _, _ := strings.Cut(cmp.Or(r.query("X-Amz-Credential"), r.query("AWSAccessKeyId"), credential), "/")
-	return access
-}
-
-// PutBucketCors replaces the CORS rules of a bucket. The library has checked them.
-func (f *files) PutBucketCors(ctx context.Context, bucket string, rules []byte) error {
-	return f.setBucketSetting(ctx, bucket, metaCORS, string(rules))
-}
-
-// DeleteBucketCors removes the CORS rules of a bucket.
-func (f *files) DeleteBucketCors(ctx context.Context, bucket string) error {
-	return f.setBucketSetting(ctx, bucket, metaCORS, "")
+func (r *request) putCORS() error {
+	rules, err := cors.Parse(r.document)
+	if err != nil {
+		return err
+	}
+	return r.setSetting(metaCORS, string(rules.XML()), nil)
 }

@@ -1,153 +1,146 @@
 package s3
 
 import (
-	"context"
-	"encoding/xml"
-	"errors"
+	"cmp"
+	"strconv"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
 	"golang.org/x/sync/errgroup"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// DeleteObject removes an object or one version of it. A missing one is no error.
-func (f *files) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err != nil {
-		return nil, f.failure(err)
-	}
-	gone, err := c.remove(ctx, *in.Bucket, types.ObjectIdentifier{
-		Key: in.Key, VersionId: in.VersionId, ETag: in.IfMatch, Size: in.IfMatchSize,
-		LastModifiedTime: in.IfMatchLastModifiedTime,
-	})
-	if gone.VersionId == nil {
-		gone.VersionId = gone.DeleteMarkerVersionId
-	}
-	return &s3.DeleteObjectOutput{DeleteMarker: gone.DeleteMarker, VersionId: gone.VersionId}, f.failure(err)
+const (
+	maxDeletes = 1000 // keys of one DeleteObjects
+	// parallelDeletes is how many files of one request are removed at the same time.
+	parallelDeletes = 32
+)
+
+// deletion names an object or a version to delete, with optional conditions.
+type deletion struct {
+	Key, VersionId               string
+	ETag, Size, LastModifiedTime string
 }
 
-// remove deletes an object and says which delete marker it added or removed. A missing object is no error, nor is a
-// key that no object can have.
-func (c *caller) remove(ctx context.Context, bucket string, o types.ObjectIdentifier) (types.DeletedObject, error) {
-	version := backend.GetStringFromPtr(o.VersionId)
-	gone := types.DeletedObject{Key: o.Key, VersionId: textOrNil(version)}
-	var result *messages.CommandResult
-	path, err := pathOf(bucket, backend.GetStringFromPtr(o.Key))
-	if err == nil {
-		result, err = c.removeAt(ctx, path, version, o)
+// deleted is the outcome of a deletion. It names the delete marker that was added or removed.
+type deleted struct {
+	Key                   string
+	VersionId             string `xml:",omitempty"`
+	DeleteMarker          *bool  `xml:",omitempty"`
+	DeleteMarkerVersionId string `xml:",omitempty"`
+}
+
+func (r *request) deleteObject() error {
+	gone, err := r.remove(deletion{
+		r.key, r.version, r.field("if-match"), r.field("x-amz-if-match-size"),
+		r.field("x-amz-if-match-last-modified-time"),
+	})
+	if err != nil {
+		return err
 	}
-	if code := model.CodeOf(err); code == model.CodeNotFound || code == model.CodeInvalidArgument {
+	if gone.DeleteMarker != nil {
+		r.setHeader("x-amz-delete-marker", "true")
+	}
+	r.setHeader(headerVersion, cmp.Or(gone.VersionId, gone.DeleteMarkerVersionId))
+	return r.noContent(nil)
+}
+
+// remove carries out a deletion. A missing object is no error, nor is a key that no object can have. It is safe for
+// concurrent use.
+func (r *request) remove(d deletion) (gone deleted, err error) {
+	gone = deleted{Key: d.Key, VersionId: d.VersionId}
+	path, err := pathOf(r.bucket, d.Key)
+	if d.Key == "" || s3err.Code(err) == "InvalidArgument" {
+		return gone, nil
+	} else if err != nil {
+		return gone, err
+	}
+	result, err := r.removeAt(path, d)
+	if isNotFound(err) {
 		return gone, nil
 	}
 	if result.GetDeleteMarker() {
-		if version == "" {
-			version = versionName(&messages.FileRow{Version: result.Version, Versioned: result.Versioned})
-		}
-		gone.DeleteMarker, gone.DeleteMarkerVersionId = new(true), &version
+		marker := versionName(&messages.FileRow{Version: result.Version, Versioned: result.Versioned})
+		gone.DeleteMarker, gone.DeleteMarkerVersionId = new(true), cmp.Or(d.VersionId, marker)
 	}
 	return gone, err
 }
 
-func (c *caller) removeAt(
-	ctx context.Context, path, version string, o types.ObjectIdentifier,
-) (*messages.CommandResult, error) {
-	id, err := parseVersion(version)
+func (r *request) removeAt(path string, d deletion) (*messages.CommandResult, error) {
+	id, err := parseVersion(d.VersionId)
 	if err != nil {
 		return nil, err
 	}
 	cond := &messages.Conditions{MarkMissing: true}
-	if o.ETag != nil || o.Size != nil || o.LastModifiedTime != nil {
-		row, err := c.statVersion(ctx, path, version)
+	if d.ETag != "" || d.Size != "" || d.LastModifiedTime != "" {
+		row, err := r.statPath(path, d.VersionId)
 		switch {
-		case err == nil && !matches(o, row), version != "" && markerIn(err) != "":
-			return nil, s3err.GetPreconditionFailedErr(s3err.ConditionIfMatch)
+		case err == nil && !d.matches(row), d.VersionId != "" && markerIn(err) != "":
+			return nil, errCondition("If-Match")
 		case err != nil:
 			return nil, err
 		}
 		cond.Versions, id = []uint64{row.Version}, row.VersionID()
 	}
-	if version == "" {
-		return c.Store.Delete(ctx, c.tenant, path, cond)
+	if d.VersionId == "" {
+		return r.Store.Delete(r.ctx, r.Tenant, path, cond)
 	}
-	return c.Store.ChangeVersion(ctx, &messages.ChangeVersion{
-		Tenant: c.tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE,
+	return r.Store.ChangeVersion(r.ctx, &messages.ChangeVersion{
+		Tenant: r.Tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE,
 	})
 }
 
-// matches reports whether a version meets the conditions of a delete.
-func matches(o types.ObjectIdentifier, row *messages.FileRow) bool {
-	return (o.ETag == nil || *o.ETag == "*" || backend.AreEtagsSame(*o.ETag, etagOf(row))) &&
-		(o.Size == nil || *o.Size == int64(row.SizeBytes)) &&
-		(o.LastModifiedTime == nil || o.LastModifiedTime.Equal(*modified(row)))
+// matches reports whether a version meets the conditions. A malformed condition is not met.
+func (d deletion) matches(row *messages.FileRow) bool {
+	at, _ := parseDate(d.LastModifiedTime)
+	return (d.ETag == "" || matchesETag(d.ETag, row)) &&
+		(d.Size == "" || d.Size == strconv.FormatUint(row.SizeBytes, 10)) &&
+		(d.LastModifiedTime == "" || at.Equal(modified(row)))
 }
 
-// deletesAtOnce is how many files of one request are removed at the same time.
-const deletesAtOnce = 32
-
-// DeleteObjects removes up to 1,000 objects or versions and reports the outcome of each.
-func (f *files) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (out s3response.DeleteResult, err error) {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err != nil {
-		return out, f.failure(err)
+// deleteObjects removes objects or versions, and reports the outcome of each.
+func (r *request) deleteObjects() error {
+	var in struct {
+		Quiet  bool
+		Object []deletion
 	}
-	objects := in.Delete.Objects
-	gone, errs := make([]types.DeletedObject, len(objects)), make([]error, len(objects))
+	if r.decode("Delete", &in) != nil || len(in.Object) > maxDeletes {
+		return s3err.MalformedXML
+	}
+	gone, errs := make([]deleted, len(in.Object)), make([]error, len(in.Object))
 	var deletes errgroup.Group
-	deletes.SetLimit(deletesAtOnce)
-	for i, object := range objects {
-		if errs[i] = c.mayDelete(ctx, object); errs[i] != nil {
-			continue
+	deletes.SetLimit(parallelDeletes)
+	for i, d := range in.Object {
+		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
+		if errs[i] = r.may(r.op.action, r.op.versionAction, o, model.RoleReadWrite); errs[i] == nil {
+			deletes.Go(func() error {
+				gone[i], errs[i] = r.remove(d)
+				return nil
+			})
 		}
-		deletes.Go(func() error {
-			gone[i], errs[i] = c.remove(ctx, *in.Bucket, object)
-			return nil
-		})
 	}
 	_ = deletes.Wait() // the errors are in errs
-	for i, object := range objects {
-		var refused s3err.S3Error
-		if !errors.As(f.failure(errs[i]), &refused) {
-			if gone[i].VersionId != nil && gone[i].DeleteMarker == nil {
+	type failure struct {
+		Key           string
+		VersionId     string `xml:",omitempty"`
+		Code, Message string
+	}
+	var out struct {
+		Deleted []deleted
+		Error   []failure
+	}
+	for i, d := range in.Object {
+		switch {
+		case errs[i] != nil:
+			e := r.report(&object{bucket: r.bucket, key: d.Key}, errs[i])
+			out.Error = append(out.Error, failure{d.Key, d.VersionId, e.Code, e.Message})
+		case !in.Quiet:
+			if d.VersionId != "" && gone[i].DeleteMarker == nil {
 				gone[i].DeleteMarker = new(false)
 			}
 			out.Deleted = append(out.Deleted, gone[i])
-			continue
 		}
-		base := refused.BaseError()
-		out.Error = append(out.Error, types.Error{
-			Key: object.Key, VersionId: object.VersionId, Code: &base.Code, Message: &base.Description,
-		})
 	}
-	var options struct{ Quiet bool } // the library does not pass it on
-	if xml.Unmarshal(requestOf(ctx).http.Request.Body(), &options) == nil && options.Quiet {
-		out.Deleted = nil
-	}
-	return out, nil
-}
-
-// abortAll ends the multipart uploads of a bucket that is being deleted.
-func (c *caller) abortAll(ctx context.Context, bucket string) error {
-	for after, more := "", true; more; more = after != "" {
-		page, err := c.entries(ctx, &messages.List{Prefix: uploadsDir, After: after})
-		if err != nil {
-			return err
-		}
-		for _, file := range page.Files {
-			if file.Row.Meta[metaBucket] != bucket {
-				continue
-			}
-			if _, err := c.Store.Delete(ctx, c.tenant, file.Path, nil); err != nil && !isNotFound(err) {
-				return err
-			}
-			c.removeParts(ctx, file.Path[len(uploadsDir):])
-		}
-		after = page.Next
-	}
-	return nil
+	return r.reply("DeleteResult", out)
 }

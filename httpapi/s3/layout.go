@@ -3,49 +3,44 @@ package s3
 import (
 	"bytes"
 	"compress/flate"
-	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"net/http"
 	"strconv"
 	"strings"
 
-	"github.com/versity/versitygw/s3err"
-
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
 // The metadata of an object says where its parts begin, in the first of these forms that fits.
 const (
 	// metaPartSize is the size of all parts but the last, which is not larger.
-	metaPartSize = model.MetaHidden + "partsize"
+	metaPartSize model.SystemKey = model.MetaHidden + "partsize"
 	// metaPartSizes has the size of each part, packed. About 800 sizes fit, and many more if they repeat.
-	metaPartSizes = model.MetaHidden + "partsizes"
+	metaPartSizes model.SystemKey = model.MetaHidden + "partsizes"
 	// metaPartExtents has the CRC of the sizes and then the number of extents in each part, packed. A rewrite of the
 	// object cuts other extents, and the CRC shows that.
-	metaPartExtents = model.MetaHidden + "partextents"
+	metaPartExtents model.SystemKey = model.MetaHidden + "partextents"
 )
 
 const (
 	// metaPartSums has the checksums of the parts, separated by spaces, if they fit, too.
-	metaPartSums = model.MetaHidden + "partsums"
+	metaPartSums model.SystemKey = model.MetaHidden + "partsums"
 	// maxLayoutBytes leaves the other half of the metadata to clients.
 	maxLayoutBytes = model.MaxMetaBytes / 2
 )
 
 // addLayout adds the description of its parts to the metadata of an object.
 func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool) {
-	room := model.MaxMetaBytes
-	for name, value := range meta {
-		room -= len(name) + len(value)
-	}
-	room = min(room, maxLayoutBytes)
-	add := func(name, value string) bool {
+	room := min(model.MaxMetaBytes-model.MetaBytes(meta), maxLayoutBytes)
+	add := func(name model.SystemKey, value string) bool {
 		fits := len(name)+len(value) <= room && len(meta) < model.MaxMetaEntries
 		if fits {
-			meta[name], room = value, room-len(name)-len(value)
+			meta[string(name)], room = value, room-len(name)-len(value)
 		}
 		return fits
 	}
@@ -53,8 +48,7 @@ func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool)
 	var sums []string
 	even := true
 	for i, p := range parts {
-		_, sum := storedChecksum(p)
-		sizes, sums = append(sizes, p.SizeBytes), append(sums, sum)
+		sizes, sums = append(sizes, p.SizeBytes), append(sums, storedSum(p).value)
 		extents = append(extents, uint64(len(p.Extents))+p.ManifestExtents)
 		even = even && (p.SizeBytes == sizes[0] || i == len(parts)-1 && p.SizeBytes < sizes[0])
 	}
@@ -70,29 +64,29 @@ func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool)
 
 // partCount returns the number of parts of an object; 0 if it was stored as a whole.
 func partCount(row *messages.FileRow) int {
-	_, count, _ := strings.Cut(row.Meta[metaETag], "-")
+	_, count, _ := strings.Cut(metaETag.In(row.Meta), "-")
 	n, _ := strconv.Atoi(count) // 0 without a count
 	return min(max(n, 0), maxParts)
 }
 
 // partSizes returns the size of each part of an object. An object that was stored as a whole has one part.
-func (c *caller) partSizes(ctx context.Context, path string, row *messages.FileRow) ([]uint64, error) {
+func (r *request) partSizes(row *messages.FileRow) ([]uint64, error) {
 	count := partCount(row)
 	if count <= 1 {
 		return []uint64{row.SizeBytes}, nil
 	}
-	if size, err := strconv.ParseUint(row.Meta[metaPartSize], 10, 64); err == nil {
+	if size, err := strconv.ParseUint(metaPartSize.In(row.Meta), 10, 64); err == nil {
 		sizes := make([]uint64, count)
 		for i := range sizes {
 			sizes[i] = min(size, row.SizeBytes-uint64(i)*size)
 		}
 		return sizes, nil
 	}
-	if sizes := unpack(row.Meta[metaPartSizes]); len(sizes) == count {
+	if sizes := unpack(metaPartSizes.In(row.Meta)); len(sizes) == count {
 		return sizes, nil
 	}
-	if numbers := unpack(row.Meta[metaPartExtents]); len(numbers) == 1+count {
-		extents, err := c.Store.Extents(ctx, c.tenant, path, row)
+	if numbers := unpack(metaPartExtents.In(row.Meta)); len(numbers) == 1+count {
+		extents, err := r.Store.Extents(r.ctx, r.Tenant, r.path, row)
 		if err != nil {
 			return nil, err
 		}
@@ -106,32 +100,31 @@ func (c *caller) partSizes(ctx context.Context, path string, row *messages.FileR
 			return sizes, nil
 		}
 	}
-	return nil, notImplemented("the offsets of this object's parts are not known; ask for a range")
+	return nil, s3err.Unsupported("the offsets of this object's parts are not known; ask for a range")
 }
 
-// selectPart narrows a read to one part.
-func (r *reading) selectPart(ctx context.Context, number int32) error {
-	sizes, err := r.partSizes(ctx, r.path, r.row)
+// partSpan returns the bytes of one part.
+func (r *request) partSpan(row *messages.FileRow, number int) (s span, err error) {
+	sizes, err := r.partSizes(row)
 	if err != nil {
-		return err
+		return s, err
 	}
-	if number < 1 || int(number) > len(sizes) {
-		return s3err.GetInvalidPartNumberRangeErr(int32(len(sizes)), number)
+	if number > len(sizes) {
+		return s, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidPartNumber",
+			"The requested partnumber is not satisfiable.").
+			With("PartNumberRequested", number).With("ActualPartCount", len(sizes))
 	}
 	for _, size := range sizes[:number-1] {
-		r.from += int64(size)
+		s.from += size
 	}
-	r.length = int64(sizes[number-1])
-	if partCount(r.row) > 0 {
-		r.sum = partSums(r.row)[number-1]
-	}
-	return nil
+	s.length = sizes[number-1]
+	return s, nil
 }
 
 // partSums returns the checksum of each part; empty strings if they are not kept.
 func partSums(row *messages.FileRow) []string {
 	sums := make([]string, partCount(row))
-	copy(sums, strings.Fields(row.Meta[metaPartSums]))
+	copy(sums, strings.Fields(metaPartSums.In(row.Meta)))
 	return sums
 }
 

@@ -77,7 +77,7 @@ func mergeRules(prefix string, source []bucketRule) (*messages.LifecycleRule, er
 		}
 		if t := r.Transition; t != nil {
 			if rule.MoveToTier != 0 {
-				return nil, unsupportedError("more than one Transition for a prefix")
+				return nil, unsupportedRule("more than one Transition for a prefix")
 			}
 			tier, _ := requestedTier(t.StorageClass) // check has accepted it
 			rule.MoveToTier = uint32(tier)
@@ -162,8 +162,8 @@ func renderRule(keyPrefix string, rule *messages.LifecycleRule) (config []bucket
 		r.Expiration = &expiration{Days: wholeDays(rule.ExpireAfterSeconds)}
 	}
 	if tier := model.Tier(rule.MoveToTier); tier == model.TierImportant || tier == model.TierRebuildable {
-		class := classOf(&messages.FileRow{TierAsked: rule.MoveToTier})
-		r.Transition = &transition{wholeDays(rule.MoveAfterSeconds), string(class)}
+		class := classOf(rule.MoveToTier)
+		r.Transition = &transition{wholeDays(rule.MoveAfterSeconds), class}
 	}
 	if keep := rule.GetKeepVersionsSeconds(); keep != 0 {
 		r.Versions = &noncurrentDays{wholeDays(keep)}

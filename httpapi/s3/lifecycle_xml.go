@@ -6,18 +6,18 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
 )
 
 const daySeconds = 24 * 3600
 
 type lifecycleConfiguration struct {
-	XMLName   xml.Name     `xml:"LifecycleConfiguration"`
-	Namespace string       `xml:"xmlns,attr"`
-	Rules     []bucketRule `xml:"Rule"`
+	Rules []bucketRule `xml:"Rule"`
 }
 
 // bucketRule is a lifecycle rule of S3. The source of a LifecycleRule is a list of them in JSON.
@@ -66,16 +66,12 @@ var lifecycleElements = map[string][]string{
 	"AbortIncompleteMultipartUpload": {"DaysAfterInitiation"},
 }
 
-// unsupportedError names a part of a configuration that has no equivalent here.
-type unsupportedError string
+func unsupportedRule(part string) error {
+	return s3err.Unsupported("%s is not supported; nothing was changed", part)
+}
 
-func (e unsupportedError) Error() string { return string(e) + " is not supported; nothing was changed" }
-
-// malformedError says why a document is not a lifecycle configuration.
-type malformedError string
-
-func (e malformedError) Error() string {
-	return "the lifecycle configuration is malformed: " + string(e)
+func malformedRule(why string) error {
+	return s3err.New(http.StatusBadRequest, s3err.MalformedXML.Code, "the lifecycle configuration is malformed: %s", why)
 }
 
 func badRule(format string, args ...any) error {
@@ -89,10 +85,10 @@ func parseLifecycle(text []byte) ([]bucketRule, error) {
 		return nil, err
 	}
 	if err := xml.Unmarshal(text, &config); err != nil {
-		return nil, malformedError(err.Error())
+		return nil, malformedRule(err.Error())
 	}
 	if n := len(config.Rules); n == 0 || n > model.MaxLifecycleRules {
-		return nil, malformedError(fmt.Sprintf("it must have 1 to %d rules", model.MaxLifecycleRules))
+		return nil, malformedRule(fmt.Sprintf("it must have 1 to %d rules", model.MaxLifecycleRules))
 	}
 	ids := map[string]bool{}
 	for i := range config.Rules {
@@ -115,7 +111,7 @@ func checkElements(d *xml.Decoder, parent string) error {
 		if _, end := token.(xml.EndElement); end || err == io.EOF {
 			return nil
 		} else if err != nil {
-			return malformedError(err.Error())
+			return malformedRule(err.Error())
 		}
 		start, ok := token.(xml.StartElement)
 		name := start.Name.Local
@@ -123,11 +119,11 @@ func checkElements(d *xml.Decoder, parent string) error {
 		case !ok:
 			continue
 		case !known && parent == "":
-			return malformedError("its root must be LifecycleConfiguration")
+			return malformedRule("its root must be LifecycleConfiguration")
 		case !known:
-			return unsupportedError(name + " in " + parent)
+			return unsupportedRule(name + " in " + parent)
 		case seen[name] && name != "Rule":
-			return unsupportedError("more than one " + name + " in " + cmp.Or(parent, "a request"))
+			return unsupportedRule("more than one " + name + " in " + cmp.Or(parent, "a request"))
 		}
 		seen[name] = true
 		if err := checkElements(d, name); err != nil {
@@ -144,9 +140,9 @@ func (r *bucketRule) check() (err error) {
 	}
 	switch {
 	case r.Status != "Enabled" && r.Status != "Disabled":
-		return malformedError("the Status of a rule must be Enabled or Disabled")
+		return malformedRule("the Status of a rule must be Enabled or Disabled")
 	case len(r.prefixes()) > 1:
-		return malformedError("a rule has more than one Prefix")
+		return malformedRule("a rule has more than one Prefix")
 	case r.Expiration == nil && r.Transition == nil && r.Versions == nil && r.Uploads == nil:
 		return badRule("a rule needs at least one action")
 	}

@@ -1,227 +1,220 @@
 package s3
 
 import (
-	"context"
+	"cmp"
 	"encoding/base64"
+	"encoding/xml"
+	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3response"
-
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// listing asks for one page of a bucket.
+// listing has what all listings of a bucket share: their parameters, and the elements that repeat them.
 type listing struct {
-	bucket, prefix, delimiter string
-	after                     string // a key or a common prefix; empty: from the start
-	afterVersion              string // of that key; empty: after all its versions
-	most                      int32
-	of                        messages.List_Of
+	Prefix         string
+	Delimiter      string `xml:",omitempty"`
+	EncodingType   string `xml:",omitempty"`
+	IsTruncated    bool
+	CommonPrefixes []struct{ Prefix string }
+
+	prefix, delimiter string // not encoded
+	most              int
+}
+
+func (r *request) newListing(sizeParam string) (l listing, err error) {
+	l = listing{prefix: r.param("prefix"), delimiter: r.param("delimiter"), EncodingType: r.param("encoding-type")}
+	if l.EncodingType != "" && l.EncodingType != "url" {
+		return l, s3err.InvalidArgument("encoding-type", l.EncodingType, "Invalid Encoding Method specified in Request")
+	}
+	l.Prefix, l.Delimiter = l.encode(l.prefix), l.encode(l.delimiter)
+	l.most, err = r.pageSize(sizeParam)
+	return l, err
+}
+
+// encode escapes a key if the request asks for it. XML cannot carry every character of a key.
+func (l *listing) encode(key string) string {
+	if l.EncodingType == "" {
+		return key
+	}
+	return strings.ReplaceAll(strings.ReplaceAll(url.QueryEscape(key), "+", "%20"), "%2F", "/")
+}
+
+func (l *listing) addPrefix(prefix string) {
+	l.CommonPrefixes = append(l.CommonPrefixes, struct{ Prefix string }{l.encode(prefix)})
+}
+
+// objectEntry is an object, a version or a delete marker in a listing. XMLName says which.
+type objectEntry struct {
+	XMLName           xml.Name
+	Key               string
+	VersionId         string `xml:",omitempty"`
+	IsLatest          *bool  `xml:",omitempty"`
+	LastModified      string
+	ETag              string  `xml:",omitempty"`
+	ChecksumAlgorithm string  `xml:",omitempty"`
+	ChecksumType      string  `xml:",omitempty"`
+	Size              *uint64 `xml:",omitempty"`
+	StorageClass      string  `xml:",omitempty"`
+	Owner             *owner  `xml:",omitempty"`
 }
 
 // page is one page of a bucket.
 type page struct {
-	files    []*messages.ListedFile
-	objects  []s3response.Object // one for each file
-	prefixes []types.CommonPrefix
-	next     string // the last key or common prefix if there are more; empty: this was the end
+	listing
+	Name    string
+	MaxKeys int
+	Entries []objectEntry
+
+	next   string // the last key or common prefix, if there are more
+	nextID uint64 // the version of that key, or 0
 }
 
-// entries returns one page of the tenant's files. Without a master it returns no_master, not an older list: an entry
-// that is missing there may have been acknowledged.
-func (c *caller) entries(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, c.tenant
-	return c.Store.List(ctx, req)
-}
-
-// list reads one page, in the order of keys.
-func (f *files) list(ctx context.Context, l listing) (*page, error) {
-	c, err := f.bucket(ctx, l.bucket)
-	if err != nil {
-		return nil, err
+// list reads one page, in the order of keys. It begins after a key or a common prefix, or after one version of a key.
+func (r *request) list(of messages.List_Of, after, afterVersion string, withOwner bool) (p page, err error) {
+	if p.listing, err = r.newListing("max-keys"); err != nil {
+		return p, err
 	}
-	if !utf8.ValidString(l.after) || !utf8.ValidString(l.delimiter) {
-		return nil, model.Errorf(model.CodeInvalidArgument, "list", "the marker or the delimiter is not valid UTF-8")
-	}
-	bucket, root, p := l.bucket, "/"+l.bucket+"/", &page{}
-	if possible := model.CheckStoredPrefix(root+l.prefix) == nil; l.most <= 0 || !possible {
-		return p, nil // no key can match
+	if !utf8.ValidString(after) || !utf8.ValidString(p.delimiter) {
+		return p, s3err.InvalidArgument("marker", after, "the marker or the delimiter is not valid UTF-8")
 	}
 	req := &messages.List{
-		Prefix: root + l.prefix, Delimiter: strings.Clone(l.delimiter), After: root + l.after,
-		Limit: uint32(l.most), Of: l.of,
-		DirectoryFile: directoryFile,
+		Prefix: prefixOf(r.bucket, p.prefix), Delimiter: p.delimiter, After: prefixOf(r.bucket, after),
+		Limit: uint32(p.most), Of: of, DirectoryFile: directoryFile,
 	}
-	if req.AfterVersion, err = c.resumeBelow(ctx, l); err != nil {
-		return nil, err
+	if p.Name, p.MaxKeys = r.bucket, p.most; p.most == 0 || model.CheckStoredPrefix(req.Prefix) != nil {
+		return p, nil // no key can match
 	}
-	reply, err := c.entries(ctx, req)
+	if req.AfterVersion, err = r.resumeBelow(&p.listing, after, afterVersion); err != nil {
+		return p, err
+	}
+	reply, err := r.entries(req)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
+	if p.IsTruncated = reply.Next != ""; p.IsTruncated {
+		p.next = keyOf(r.bucket, reply.Next)
+	}
+	// The prefix "." also finds the paths that have emptySegment.
 	for _, file := range reply.Files {
-		kind, sum := storedChecksum(file.Row)
-		p.objects = append(p.objects, s3response.Object{
-			Key: new(keyOf(bucket, file.Path)), ETag: new(etagOf(file.Row)), LastModified: modified(file.Row),
-			Size:              new(int64(file.Row.SizeBytes)),
-			ChecksumAlgorithm: []types.ChecksumAlgorithm{algorithmOf(kind)}, ChecksumType: typeOf(sum),
-			StorageClass: types.ObjectStorageClass(classOf(file.Row)),
-			Owner:        &types.Owner{ID: &c.tenant, DisplayName: &c.tenant},
-		})
+		key := keyOf(r.bucket, file.Path)
+		if key == p.next {
+			p.nextID = file.Row.VersionID()
+		}
+		if strings.HasPrefix(key, p.prefix) {
+			p.Entries = append(p.Entries, r.entryOf(p.encode(key), file, of, withOwner))
+		}
 	}
 	for _, dir := range reply.Prefixes {
-		p.prefixes = append(p.prefixes, types.CommonPrefix{Prefix: new(dir[len(root):])})
+		if common := keyOf(r.bucket, dir); strings.HasPrefix(common, p.prefix) {
+			p.addPrefix(common)
+		}
 	}
-	p.files, p.next = reply.Files, strings.TrimPrefix(reply.Next, root)
 	return p, nil
 }
 
+func (r *request) entryOf(key string, file *messages.ListedFile, of messages.List_Of, withOwner bool) objectEntry {
+	row := file.Row
+	e := objectEntry{XMLName: xml.Name{Local: "Contents"}, Key: key, LastModified: timestamp(modified(row))}
+	if withOwner {
+		e.Owner = r.owner()
+	}
+	if of == messages.List_VERSIONS {
+		e.XMLName.Local, e.VersionId, e.IsLatest = "Version", versionName(row), &file.Newest
+	}
+	if row.DeleteMarker {
+		e.XMLName.Local = "DeleteMarker"
+		return e
+	}
+	stored := storedSum(row)
+	e.ETag, e.Size, e.StorageClass = etagOf(row), &row.SizeBytes, classOf(row.TierAsked)
+	e.ChecksumAlgorithm, e.ChecksumType = stored.algorithm.Upper(), stored.kind()
+	return e
+}
+
 // resumeBelow returns List.after_version for the markers of a listing.
-func (c *caller) resumeBelow(ctx context.Context, l listing) (uint64, error) {
-	if l.afterVersion == "" {
-		_, rest, grouped := strings.Cut(strings.TrimPrefix(l.after, l.prefix), l.delimiter)
+func (r *request) resumeBelow(l *listing, after, afterVersion string) (uint64, error) {
+	if afterVersion == "" {
+		_, rest, grouped := strings.Cut(strings.TrimPrefix(after, l.prefix), l.delimiter)
 		if grouped && rest != "" {
 			return 1, nil // a key inside of a common prefix, which is listed if more keys follow
 		}
 		return 0, nil
 	}
-	if l.after == "" {
-		return 0, model.Errorf(model.CodeInvalidArgument, "list", "version-id-marker needs a key-marker")
+	if after == "" {
+		return 0, s3err.InvalidArgument("version-id-marker", afterVersion, "version-id-marker needs a key-marker")
 	}
-	id, err := parseVersion(l.afterVersion)
+	id, err := parseVersion(afterVersion)
 	if id != model.NullVersion {
 		return id, err
 	}
-	path, err := pathOf(l.bucket, l.after)
-	if err != nil {
-		return 0, err
-	}
-	row, err := c.statVersion(ctx, path, nullVersion)
+	row, err := r.stat(&object{bucket: r.bucket, key: after, version: nullVersion})
 	if isNotFound(err) { // the client has deleted it since; repeating versions is better than missing some
 		return model.NullVersion, nil
 	}
 	return row.VersionID(), err
 }
 
-const defaultKeys = 1000
-
-func keysWanted(most *int32) int32 {
-	if most == nil {
-		return defaultKeys
+// listObjects answers both versions of the listing. In version 1 the next page begins after a key.
+func (r *request) listObjects() error {
+	if r.param("list-type") == "2" {
+		return r.listObjectsV2()
 	}
-	return min(*most, defaultKeys)
+	p, err := r.list(messages.List_FILES, r.param("marker"), "", true)
+	if err != nil {
+		return err
+	}
+	return r.reply("ListBucketResult", struct {
+		Marker     string
+		NextMarker string `xml:",omitempty"`
+		page
+	}{p.encode(r.param("marker")), p.encode(p.next), p})
 }
 
-// ListObjects is version 1 of the listing, in which the next page begins after a key.
-func (f *files) ListObjects(
-	ctx context.Context, in *s3.ListObjectsInput,
-) (out s3response.ListObjectsResult, err error) {
-	prefix, delimiter, marker :=
-		backend.GetStringFromPtr(in.Prefix), backend.GetStringFromPtr(in.Delimiter), backend.GetStringFromPtr(in.Marker)
-	most := keysWanted(in.MaxKeys)
-	p, err := f.list(ctx, listing{bucket: *in.Bucket, prefix: prefix, delimiter: delimiter, after: marker, most: most})
+func (r *request) listObjectsV2() error {
+	var out struct {
+		KeyCount                          int
+		ContinuationToken                 *string `xml:",omitempty"`
+		NextContinuationToken, StartAfter string  `xml:",omitempty"`
+		page
+	}
+	root, after := "/"+r.bucket+"/", r.param("start-after")
+	if token, sent := lookup(r.query, "continuation-token"); sent {
+		last, err := base64.RawURLEncoding.DecodeString(token)
+		key, ours := strings.CutPrefix(string(last), root)
+		if out.ContinuationToken, after = &token, cmp.Or(key, after); token != "" && (err != nil || !ours) {
+			return s3err.InvalidArgument("continuation-token", token, "The continuation token provided is incorrect")
+		}
+	}
+	p, err := r.list(messages.List_FILES, after, "", strings.EqualFold(r.param("fetch-owner"), "true"))
 	if err != nil {
-		return out, f.failure(err)
+		return err
 	}
-	out = s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: textOrNil(prefix), Marker: textOrNil(marker), MaxKeys: &most,
-		Delimiter:   textOrNil(delimiter),
-		IsTruncated: new(p.next != ""), Contents: p.objects, CommonPrefixes: p.prefixes,
+	out.page, out.KeyCount, out.StartAfter = p, len(p.Entries)+len(p.CommonPrefixes), p.encode(r.param("start-after"))
+	if p.IsTruncated {
+		out.NextContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(root + p.next))
 	}
-	if p.next != "" {
-		out.NextMarker = &p.next
-	}
-	out.EncodingType, err = encodeKeys(ctx, p.keys(out.Prefix, out.Delimiter, out.Marker, out.NextMarker))
-	return out, f.failure(err)
+	return r.reply("ListBucketResult", out)
 }
 
-// ListObjectsV2 lists a bucket.
-func (f *files) ListObjectsV2(
-	ctx context.Context, in *s3.ListObjectsV2Input,
-) (out s3response.ListObjectsV2Result, err error) {
-	most, root, after := keysWanted(in.MaxKeys), "/"+*in.Bucket+"/", backend.GetStringFromPtr(in.StartAfter)
-	if token := backend.GetStringFromPtr(in.ContinuationToken); token != "" {
-		path, err := base64.RawURLEncoding.DecodeString(token)
-		if err != nil || !strings.HasPrefix(string(path), root) {
-			return out, f.failure(model.Errorf(model.CodeInvalidArgument, "list",
-				"the continuation token is not one of this bucket"))
-		}
-		after = string(path[len(root):])
-	}
-	p, err := f.list(ctx, listing{
-		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix),
-		delimiter: backend.GetStringFromPtr(in.Delimiter), after: after, most: most,
-	})
+// listVersions lists the versions and delete markers of a bucket, those of a key newest first.
+func (r *request) listVersions() error {
+	after, afterVersion := r.param("key-marker"), r.param("version-id-marker")
+	p, err := r.list(messages.List_VERSIONS, after, afterVersion, true)
 	if err != nil {
-		return out, f.failure(err)
+		return err
 	}
-	if in.FetchOwner == nil || !*in.FetchOwner {
-		for i := range p.objects {
-			p.objects[i].Owner = nil
-		}
+	nextID := ""
+	if p.nextID != 0 { // a number also for the null version: it stays valid if that is deleted or replaced
+		nextID = strconv.FormatUint(p.nextID, 10)
 	}
-	out = s3response.ListObjectsV2Result{
-		Name: in.Bucket, Prefix: textOrNil(backend.GetStringFromPtr(in.Prefix)),
-		StartAfter:        textOrNil(backend.GetStringFromPtr(in.StartAfter)),
-		ContinuationToken: textOrNil(backend.GetStringFromPtr(in.ContinuationToken)),
-		MaxKeys:           &most, Delimiter: textOrNil(backend.GetStringFromPtr(in.Delimiter)),
-		KeyCount: new(int32(len(p.objects) + len(p.prefixes))), IsTruncated: new(p.next != ""),
-		Contents: p.objects, CommonPrefixes: p.prefixes,
-	}
-	if p.next != "" {
-		out.NextContinuationToken = new(base64.RawURLEncoding.EncodeToString([]byte(root + p.next)))
-	}
-	out.EncodingType, err = encodeKeys(ctx, p.keys(out.Prefix, out.Delimiter, out.StartAfter))
-	return out, f.failure(err)
-}
-
-// ListObjectVersions lists the versions and delete markers of a bucket, those of a key newest first.
-func (f *files) ListObjectVersions(
-	ctx context.Context, in *s3.ListObjectVersionsInput,
-) (out s3response.ListVersionsResult, err error) {
-	l := listing{
-		bucket: *in.Bucket, prefix: backend.GetStringFromPtr(in.Prefix),
-		delimiter: backend.GetStringFromPtr(in.Delimiter),
-		after:     backend.GetStringFromPtr(in.KeyMarker), afterVersion: backend.GetStringFromPtr(in.VersionIdMarker),
-		most: keysWanted(in.MaxKeys), of: messages.List_VERSIONS,
-	}
-	p, err := f.list(ctx, l)
-	if err != nil {
-		return out, f.failure(err)
-	}
-	out = s3response.ListVersionsResult{
-		Name: in.Bucket, Prefix: &l.prefix, KeyMarker: &l.after, VersionIdMarker: &l.afterVersion, MaxKeys: &l.most,
-		Delimiter: textOrNil(l.delimiter), IsTruncated: new(p.next != ""), NextKeyMarker: textOrNil(p.next),
-		CommonPrefixes: p.prefixes,
-	}
-	var entries []versionEntry
-	for i, o := range p.objects {
-		row, version, latest := p.files[i].Row, versionName(p.files[i].Row), &p.files[i].Newest
-		if *o.Key == p.next { // a number also for the null version: it stays valid if that is deleted or replaced
-			out.NextVersionIdMarker = new(strconv.FormatUint(row.VersionID(), 10))
-		}
-		if row.DeleteMarker {
-			entries = append(entries, versionEntry{"DeleteMarker", types.DeleteMarkerEntry{
-				Key: o.Key, LastModified: o.LastModified, Owner: o.Owner, IsLatest: latest, VersionId: &version,
-			}})
-			continue
-		}
-		entries = append(entries, versionEntry{"Version", s3response.ObjectVersion{
-			Key: o.Key, ETag: o.ETag, LastModified: o.LastModified, Size: o.Size, Owner: o.Owner, IsLatest: latest,
-			VersionId:    &version,
-			StorageClass: types.ObjectVersionStorageClass(o.StorageClass), ChecksumAlgorithm: o.ChecksumAlgorithm,
-			ChecksumType: o.ChecksumType,
-		}})
-	}
-	out.EncodingType, err = encodeKeys(ctx, p.keys(out.Prefix, out.Delimiter, out.KeyMarker, out.NextKeyMarker))
-	if err == nil {
-		requestOf(ctx).answer, err = marshalVersions(&out, entries)
-	}
-	return out, f.failure(err)
+	return r.reply("ListVersionsResult", struct {
+		KeyMarker, VersionIdMarker         string
+		NextKeyMarker, NextVersionIdMarker string `xml:",omitempty"`
+		page
+	}{p.encode(after), afterVersion, p.encode(p.next), nextID, p})
 }

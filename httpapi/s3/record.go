@@ -1,26 +1,34 @@
 package s3
 
 import (
-	"context"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/versity/versitygw/s3err"
-
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/cors"
+	"tiercel/httpapi/s3/policy"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// The record of a bucket is an empty file in bucketsDir. Its metadata holds the bucket's settings, so they are as
-// durable as the catalog, and no volume is needed to read them.
-const (
-	metaCreated = model.MetaHidden + "created" // Unix seconds; absent until the record is first changed
-	metaPolicy  = model.MetaHidden + "policy"
-	metaCORS    = model.MetaHidden + "cors"
+const bucketsDir = model.RecordsDir + "buckets/"
 
+// The record of a bucket is an empty file in bucketsDir. Its system attributes are the bucket's settings, so they are
+// as durable as the catalog, and no volume is needed to read them. It also uses metaTags and metaACL.
+const (
+	metaCreated     model.SystemKey = model.MetaHidden + "created" // Unix seconds; absent until the first change
+	metaPolicy      model.SystemKey = model.MetaHidden + "policy"
+	metaCORS        model.SystemKey = model.MetaHidden + "cors"
+	metaLocation    model.SystemKey = model.MetaHidden + "location"
+	metaOwnership   model.SystemKey = model.MetaHidden + "ownership"
+	metaPublicBlock model.SystemKey = model.MetaHidden + "block" // as XML
+)
+
+const (
 	recordLifetime = 2 * time.Second // how long a node uses a record before it reads it again
 	maxRecords     = 2000            // in the memory of a node
 	recordTries    = 32              // of a change that races with others
@@ -29,15 +37,34 @@ const (
 // record holds the settings of a bucket. It is never modified.
 type record struct {
 	row     *messages.FileRow // nil for a directory that was made by other means than S3
-	policy  *policy           // nil if there is none
+	policy  *policy.Policy    // nil if there is none
+	cors    *cors.Config      // nil if there are no rules
+	block   publicAccessBlock
 	expires time.Time
 }
 
-func (r *record) setting(name string) string { return r.row.GetMeta()[name] }
+func (b *record) setting(key model.SystemKey) string { return key.In(b.row.GetMeta()) }
+
+// parse fills the fields that are derived from the row.
+func (b *record) parse(bucket string) (err error) {
+	if text := b.setting(metaPolicy); text != "" {
+		b.policy, err = policy.Parse([]byte(text), bucket)
+	}
+	if text := b.setting(metaPublicBlock); text != "" && err == nil {
+		err = decodeXML([]byte(text), rootPublicBlock, &b.block)
+	}
+	if text := b.setting(metaCORS); text != "" {
+		b.cors, _ = cors.Parse([]byte(text)) // rules that cannot be read allow nothing
+	}
+	if err != nil {
+		return fmt.Errorf("read the settings of %s: %s", bucket, err.Error()) // not the client's fault
+	}
+	return nil
+}
 
 // createdAt returns the creation time of a bucket from the row of its record. Without a row it is the start of 1970.
 func createdAt(row *messages.FileRow) time.Time {
-	seconds, err := strconv.ParseInt(row.GetMeta()[metaCreated], 10, 64)
+	seconds, err := strconv.ParseInt(metaCreated.In(row.GetMeta()), 10, 64)
 	if err != nil {
 		seconds = row.GetModifiedUnixMs() / 1000
 	}
@@ -54,17 +81,17 @@ type recordCache struct {
 }
 
 // get returns a record that has not expired, or nil, and the count to pass to keep.
-func (c *recordCache) get(id bucketID) (r *record, changes uint64) {
+func (c *recordCache) get(id bucketID) (b *record, changes uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r := c.records[id]; r != nil && time.Now().Before(r.expires) {
-		return r, c.changes
+	if b := c.records[id]; b != nil && time.Until(b.expires) > 0 {
+		return b, c.changes
 	}
 	return nil, c.changes
 }
 
 // keep stores a record, unless this node has changed one since get: the read may have missed that change.
-func (c *recordCache) keep(id bucketID, r *record, changes uint64) {
+func (c *recordCache) keep(id bucketID, b *record, changes uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if changes != c.changes {
@@ -73,7 +100,7 @@ func (c *recordCache) keep(id bucketID, r *record, changes uint64) {
 	if c.records == nil || len(c.records) >= maxRecords {
 		c.records = make(map[bucketID]*record)
 	}
-	c.records[bucketID{id.tenant, strings.Clone(id.name)}] = r
+	c.records[bucketID{strings.Clone(id.tenant), strings.Clone(id.name)}] = b // not the whole request target
 }
 
 // drop is called after each attempt to change a record. An attempt that failed may have been applied, too.
@@ -84,102 +111,108 @@ func (c *recordCache) drop(id bucketID) {
 	delete(c.records, id)
 }
 
-// record returns the record of a bucket, from memory if possible.
-func (c *caller) record(ctx context.Context, bucket string) (*record, error) {
-	id := bucketID{c.tenant, bucket}
-	r, changes := c.records.get(id)
-	if r != nil {
-		return r, nil
+// recordOf returns the record of a bucket, from memory if possible, or nil if there is no such bucket.
+func (r *request) recordOf(bucket string) (*record, error) {
+	if bucket == "" || bucket == r.bucket && r.recordKnown {
+		return r.record, nil
 	}
-	r, err := c.readRecord(ctx, bucket)
-	if err == nil {
-		c.records.keep(id, r, changes)
+	id := bucketID{r.Tenant, bucket}
+	b, changes := r.records.get(id)
+	if b == nil {
+		var err error
+		if b, err = r.readRecord(bucket); err == nil {
+			r.records.keep(id, b, changes)
+		} else if s3err.Code(err) != s3err.NoSuchBucket.Code {
+			return nil, err
+		}
 	}
-	return r, err
+	if bucket == r.bucket {
+		r.record, r.recordKnown = b, true
+	}
+	return b, nil
 }
 
-// readRecord returns the newest record of a bucket, or NoSuchBucket.
-func (c *caller) readRecord(ctx context.Context, bucket string) (*record, error) {
-	r, path := &record{expires: time.Now().Add(recordLifetime)}, bucketsDir+bucket
+// readRecord returns the newest record of a bucket, or NoSuchBucket. A directory with files counts as a bucket.
+func (r *request) readRecord(bucket string) (*record, error) {
+	b, path := &record{expires: time.Now().Add(recordLifetime)}, bucketsDir+bucket
 	// Unlike Stat, this never answers from a catalog that may be behind, where a policy could be missing.
-	page, err := c.entries(ctx, &messages.List{Prefix: path, Limit: 1})
+	page, err := r.entries(&messages.List{Prefix: path, Limit: 1})
 	if err != nil {
 		return nil, err
 	}
-	if len(page.Files) == 0 || page.Files[0].Path != path {
-		empty, err := c.empty(ctx, bucket)
-		if empty {
-			err = s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
-		}
-		return r, err
-	}
-	r.row = page.Files[0].Row
-	if text := r.setting(metaPolicy); text != "" {
-		if r.policy, err = parsePolicy([]byte(text), bucket); err != nil {
-			return nil, fmt.Errorf("read the policy of %s: %w", bucket, err)
-		}
-	}
-	return r, nil
-}
-
-// bucketSetting returns the newest value of a setting, or the error missing if the bucket does not have it.
-func (f *files) bucketSetting(ctx context.Context, bucket, name string, missing s3err.ErrorCode) (string, error) {
-	c, err := f.caller(ctx, model.RoleReadOnly)
-	if err != nil {
-		return "", f.failure(err)
-	}
-	r, err := c.readRecord(ctx, bucket)
-	if err != nil {
-		return "", f.failure(err)
-	}
-	if r.setting(name) == "" {
-		return "", s3err.GetBucketErr(missing, bucket)
-	}
-	return r.setting(name), nil
-}
-
-// setBucketSetting changes one setting and keeps the others. An empty value removes it.
-func (f *files) setBucketSetting(ctx context.Context, bucket, name, value string) error {
-	c, err := f.caller(ctx, model.RoleReadWrite)
-	if err != nil {
-		return f.failure(err)
-	}
-	defer f.records.drop(bucketID{c.tenant, bucket})
-	for range recordTries {
-		err := c.changeRecord(ctx, bucket, name, value)
-		if model.CodeOf(err) != model.CodePreconditionFailed && !isNotFound(err) {
-			return f.failure(err)
-		}
-	}
-	return s3err.GetAPIError(s3err.ErrSlowDown)
-}
-
-// changeRecord writes a record on the condition that nobody has written it since it was read.
-func (c *caller) changeRecord(ctx context.Context, bucket, name, value string) error {
-	old, err := c.readRecord(ctx, bucket)
-	if err != nil || old.setting(name) == value {
-		return err
-	}
-	created := strconv.FormatInt(createdAt(old.row).Unix(), 10)
-	meta := with(old.row.GetMeta(), map[string]string{name: value, metaCreated: created})
-	if value == "" {
-		delete(meta, name)
-	}
-	size := 0
-	for name, value := range meta {
-		size += len(name) + len(value)
-	}
-	if size > model.MaxMetaBytes {
-		return model.Errorf(model.CodeInvalidArgument, "change bucket",
-			"the policy, CORS rules and tags of the bucket would have %d bytes; at most %d are allowed",
-			size, model.MaxMetaBytes)
-	}
-	req := &model.PutRequest{Tenant: c.tenant, Path: bucketsDir + bucket, Meta: meta, Body: strings.NewReader("")}
-	if old.row == nil {
-		req.MustNotExist = true
+	if len(page.Files) > 0 && page.Files[0].Path == path {
+		b.row = page.Files[0].Row
+		err = b.parse(bucket)
+	} else if empty, unknown := r.isEmpty(bucket); empty {
+		err = errNoBucket(bucket)
 	} else {
-		req.IfMatch, req.Versions = true, []uint64{old.row.Version}
+		err = unknown
 	}
-	_, err = c.put(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// isEmpty reports whether a bucket has no file, old version or delete marker.
+func (r *request) isEmpty(bucket string) (bool, error) {
+	page, err := r.entries(&messages.List{Prefix: "/" + bucket + "/", Of: messages.List_VERSIONS, Limit: 1})
+	return err == nil && len(page.Files) == 0, err
+}
+
+// setting returns the newest value of a setting. If the bucket does not have it, it returns a 404 with this code.
+func (r *request) setting(key model.SystemKey, code, message string) (string, error) {
+	b, err := r.readRecord(r.bucket)
+	if err != nil {
+		return "", err
+	}
+	if b.setting(key) == "" {
+		return "", r.errNotConfigured(code, message)
+	}
+	return b.setting(key), nil
+}
+
+func (r *request) errNotConfigured(code, message string) error {
+	return s3err.New(http.StatusNotFound, code, "%s", message).With("BucketName", r.bucket)
+}
+
+// removes returns the handler that deletes a setting.
+func removes(key model.SystemKey) func(*request) error {
+	return func(r *request) error { return r.noContent(r.setSetting(key, "", nil)) }
+}
+
+// setSetting changes one setting and keeps the others. An empty value removes it. allowed, if not nil, may reject the
+// change because of the other settings; they cannot change in between.
+func (r *request) setSetting(key model.SystemKey, value string, allowed func(*record) error) error {
+	defer r.records.drop(bucketID{r.Tenant, r.bucket})
+	for range recordTries {
+		old, err := r.readRecord(r.bucket)
+		if err == nil && allowed != nil {
+			err = allowed(old)
+		}
+		if err == nil && old.setting(key) != value {
+			meta := model.DecodeMeta(old.row.GetMeta())
+			meta.Set(metaCreated, strconv.FormatInt(createdAt(old.row).Unix(), 10))
+			meta.Set(key, value)
+			err = r.writeRecord(old.row, meta)
+		}
+		if model.CodeOf(err) != model.CodePreconditionFailed && !isNotFound(err) {
+			return err
+		}
+	}
+	return model.Errorf(model.CodeOverloaded, "change bucket", "other requests keep changing this bucket; try again")
+}
+
+// writeRecord writes a record, on the condition that its row is still old. That is nil for a new record.
+func (r *request) writeRecord(old *messages.FileRow, meta model.Meta) (err error) {
+	req := &model.PutRequest{Path: bucketsDir + r.bucket, MustNotExist: old == nil}
+	if req.Meta, err = meta.Encode(); err != nil {
+		return model.Errorf(model.CodeInvalidArgument, "change bucket",
+			"the policy, CORS rules and tags of a bucket may have at most %d bytes together", model.MaxMetaBytes)
+	}
+	if old != nil {
+		req.IfMatch, req.Versions = true, []uint64{old.Version}
+	}
+	_, err = r.put(req)
 	return err
 }

@@ -1,270 +1,226 @@
 package s3
 
 import (
+	"cmp"
 	"context"
+	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
-	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
-	"golang.org/x/net/http/httpguts"
 
-	"tiercel/cluster/model"
+	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/s3/form"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/signature"
 )
 
-// route selects an operation of a bucket or an object.
-type route struct{ method, subresource string }
-
-// bucketActions and objectActions list the operations that reach the library, each with its name in policies. The
-// library ignores a subresource that it does not know: it would take DELETE /bucket?logging for DeleteBucket.
-var bucketActions = map[route]auth.Action{
-	{"HEAD", ""}:                 auth.ListBucketAction,
-	{"GET", ""}:                  auth.ListBucketAction,
-	{"PUT", ""}:                  auth.CreateBucketAction,
-	{"DELETE", ""}:               auth.DeleteBucketAction,
-	{"POST", ""}:                 auth.PutObjectAction,
-	{"POST", "delete"}:           auth.DeleteObjectAction,
-	{"GET", "acl"}:               auth.GetBucketAclAction,
-	{"PUT", "acl"}:               auth.PutBucketAclAction,
-	{"GET", "cors"}:              auth.GetBucketCorsAction,
-	{"PUT", "cors"}:              auth.PutBucketCorsAction,
-	{"DELETE", "cors"}:           auth.PutBucketCorsAction,
-	{"GET", "lifecycle"}:         auth.GetLifecycleConfigurationAction,
-	{"PUT", "lifecycle"}:         auth.PutLifecycleConfigurationAction,
-	{"DELETE", "lifecycle"}:      auth.PutLifecycleConfigurationAction,
-	{"GET", "location"}:          auth.GetBucketLocationAction,
-	{"GET", "object-lock"}:       auth.GetBucketObjectLockConfigurationAction,
-	{"GET", "ownershipControls"}: auth.GetBucketOwnershipControlsAction,
-	{"GET", "policy"}:            auth.GetBucketPolicyAction,
-	{"PUT", "policy"}:            auth.PutBucketPolicyAction,
-	{"DELETE", "policy"}:         auth.DeleteBucketPolicyAction,
-	{"GET", "policyStatus"}:      auth.GetBucketPolicyStatusAction,
-	{"GET", "tagging"}:           auth.GetBucketTaggingAction,
-	{"PUT", "tagging"}:           auth.PutBucketTaggingAction,
-	{"DELETE", "tagging"}:        auth.PutBucketTaggingAction,
-	{"GET", "uploads"}:           auth.ListBucketMultipartUploadsAction,
-	{"GET", "versioning"}:        auth.GetBucketVersioningAction,
-	{"PUT", "versioning"}:        auth.PutBucketVersioningAction,
-	{"GET", "versions"}:          auth.ListBucketVersionsAction,
-	{"GET", "website"}:           auth.GetBucketWebsiteAction,
-}
-
-var objectActions = map[route]auth.Action{
-	{"HEAD", ""}:           auth.GetObjectAction,
-	{"GET", ""}:            auth.GetObjectAction,
-	{"PUT", ""}:            auth.PutObjectAction,
-	{"DELETE", ""}:         auth.DeleteObjectAction,
-	{"GET", "acl"}:         auth.GetObjectAclAction,
-	{"PUT", "acl"}:         auth.PutObjectAclAction,
-	{"GET", "attributes"}:  auth.GetObjectAttributesAction,
-	{"GET", "legal-hold"}:  auth.GetObjectLegalHoldAction,
-	{"GET", "retention"}:   auth.GetObjectRetentionAction,
-	{"GET", "tagging"}:     auth.GetObjectTaggingAction,
-	{"PUT", "tagging"}:     auth.PutObjectTaggingAction,
-	{"DELETE", "tagging"}:  auth.DeleteObjectTaggingAction,
-	{"POST", "uploads"}:    auth.PutObjectAction,
-	{"GET", "uploadId"}:    auth.ListMultipartUploadPartsAction,
-	{"PUT", "uploadId"}:    auth.PutObjectAction,
-	{"POST", "uploadId"}:   auth.PutObjectAction,
-	{"DELETE", "uploadId"}: auth.AbortMultipartUploadAction,
-}
-
-// versionActions has the actions that can name a version, and what policies call them then.
-var versionActions = map[auth.Action]auth.Action{
-	auth.GetObjectAction:           auth.GetObjectVersionAction,
-	auth.DeleteObjectAction:        auth.DeleteObjectVersionAction,
-	auth.GetObjectAttributesAction: auth.GetObjectVersionAttributesAction,
-	auth.GetObjectTaggingAction:    auth.GetObjectVersionTaggingAction,
-	auth.PutObjectTaggingAction:    auth.PutObjectVersionTaggingAction,
-	auth.DeleteObjectTaggingAction: auth.DeleteObjectVersionTaggingAction,
-}
-
-// tenantParameter names the tenant of a request that has no key.
-const tenantParameter = "tenant"
-
-var (
-	// commonParameters may come with any operation.
-	commonParameters = []string{"", "x-id", tenantParameter}
-	// listParameters are the parameters of lists. Clients also send them without a value.
-	listParameters = []string{
-		"prefix", "delimiter", "marker", "start-after", "continuation-token", "encoding-type",
-		"fetch-owner", "list-type",
-		"max-keys", "max-uploads", "key-marker", "upload-id-marker", "version-id-marker",
-	}
-	// unsupportedHeaders turn a PUT into an operation that does not exist here.
-	unsupportedHeaders = []string{"x-amz-write-offset-bytes", "x-amz-rename-source"}
-	// headersOnly begin the headers that a presigned URL must not move into its query, where they would be ignored.
-	headersOnly = append([]string{
-		"x-amz-copy-source", "x-amz-server-side-encryption", "x-amz-object-lock", "x-amz-grant",
-	},
-		unsupportedHeaders...)
+const (
+	// paramTenant names the tenant of a request that has no key.
+	paramTenant     = "tenant"
+	fieldCopySource = "x-amz-copy-source"
+	// maxParams limits the query parameters of a request, and its x-amz-* headers.
+	maxParams = 256
 )
 
-// request describes a request. It is read before the library sees the request.
+// request is a parsed request. Its strings are copies, so they may outlive it.
 type request struct {
-	route
-	http        *fasthttp.RequestCtx
-	bucket, key string      // empty for a request about the service, or about a bucket
-	action      auth.Action // empty without a bucket, and for a preflight
+	*Server
+	http  *fasthttp.RequestCtx
+	front pipeline.Request
+	ctx   context.Context
 
-	caller  *caller // set once the request is authorized
-	granted bool    // the policy allows the request, whatever the caller's role is
-	answer  []byte  // if not nil, the request has succeeded, and this replaces the library's response
+	method     string
+	*object            // in the URL, or in a form
+	source     *object // of a copy, or nil
+	query      []signature.Param
+	amz        []signature.Param // x-amz-* headers and parameters, or fields of a form, by lower-case name
+	wire       signature.Request
+	candidates map[selector]*operation
+	op         *operation
 
-	meta map[string]string // metadata from the query; the library sees only that in the original headers
+	form            *form.Form        // nil unless the body is one
+	signed          *signature.Signed // nil without credentials
+	pipeline.Caller                   // set by authenticate
+	record          *record           // of the bucket, or nil if there is none
+	recordKnown     bool
+
+	content  *content // of a body that is streamed
+	document []byte   // a body that is not
 }
 
-type requestKey struct{}
-
-// requestOf returns the request that the library calls the backend for.
-func requestOf(ctx context.Context) *request {
-	r, _ := ctx.Value(requestKey{}).(*request)
-	return r
-}
-
-// readRequest finds the bucket and the key as the library will, and the operation.
-func readRequest(ctx *fasthttp.RequestCtx, domain string) (*request, error) {
-	path, err := url.PathUnescape(string(ctx.URI().PathOriginal()))
-	if err != nil {
-		return nil, s3err.GetAPIError(s3err.ErrInvalidURI)
+func (s *Server) newRequest(ctx *fasthttp.RequestCtx, front pipeline.Request) *request {
+	ctx.Response.Header.DisableNormalizing() // clients show the names of metadata as they arrive
+	return &request{
+		Server: s, http: ctx, front: front, ctx: front.Context(), method: string(ctx.Method()), object: &object{},
 	}
-	path = hostBucket(ctx, domain) + path
-	r := &request{http: ctx, route: route{method: string(ctx.Method())}}
-	r.bucket, r.key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	onlySlashes := r.key != "" && strings.Trim(r.key, "/") == "" // the library would take it for the bucket
-	switch {
-	case onlySlashes && r.reads():
-		return nil, s3err.GetAPIError(s3err.ErrNoSuchKey)
-	case onlySlashes || r.bucket == "" && r.key != "":
-		return nil, model.Errorf(model.CodeInvalidArgument, "read request", "the path has an empty segment")
-	case r.bucket == "" || ctx.IsOptions():
-		return r, nil
-	}
-	return r, r.findAction()
 }
 
-// hostBucket returns "/" and the bucket that the host of a request names, or "".
-func hostBucket(ctx *fasthttp.RequestCtx, domain string) string {
-	if domain != "" {
-		if bucket, _, found := strings.Cut(string(ctx.Host()), "."+domain); found && bucket != "" {
-			return "/" + bucket
+var errInvalidURI = s3err.New(http.StatusBadRequest, "InvalidURI", "The specified URI couldn't be parsed.")
+
+// parse reads the target and the headers, and finds the operation.
+func (r *request) parse() error {
+	if err := r.parseTarget(); err != nil {
+		return err
+	}
+	if err := r.collectFields(); err != nil {
+		return err
+	}
+	if err := r.route(); err != nil {
+		return err
+	}
+	if r.op.versionAction != "" && r.key != "" {
+		// A script sends an empty version for an unset variable. That must not delete the current version.
+		if r.version = r.param("versionId"); r.version == "" && !reads(r.method) && r.hasParam("versionId") {
+			return errVersionID("")
 		}
+	}
+	return nil
+}
+
+// parseTarget finds the bucket, the key and the query. The signature is verified against the same values.
+func (r *request) parseTarget() (err error) {
+	head := &r.http.Request.Header
+	host, target := string(head.Host()), string(head.RequestURI())
+	if !strings.HasPrefix(target, "/") { // the absolute form, as sent to a proxy
+		_, rest, _ := strings.Cut(target, "://")
+		if target, _ = strings.CutPrefix(rest, host); host == "" || len(target) == len(rest) ||
+			!strings.HasPrefix(target, "/") {
+			return s3err.InvalidRequest("the request target must be a path, or a URL with the host of the Host header")
+		}
+	}
+	rawPath, query, _ := strings.Cut(target, "?")
+	path, err := url.PathUnescape(rawPath)
+	if err != nil || strings.Count(query, "&") >= maxParams {
+		return errInvalidURI
+	}
+	for pair := range strings.SplitSeq(query, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		name, badName := url.QueryUnescape(name)
+		value, badValue := url.QueryUnescape(value)
+		if badName != nil || badValue != nil {
+			return errInvalidURI
+		}
+		if pair != "" {
+			r.query = append(r.query, signature.Param{Name: name, Value: value})
+		}
+	}
+	r.wire = signature.Request{
+		Method: r.method, Host: host, RawPath: rawPath, Path: path, HostBucket: hostBucket(host, r.Domain),
+		Query: r.query, Header: head,
+	}
+	if r.bucket, r.key = r.wire.HostBucket, path[1:]; r.bucket == "" {
+		r.bucket, r.key, _ = strings.Cut(path[1:], "/")
+	}
+	if (r.bucket != "" || r.key != "") && !isBucketName(r.bucket) {
+		return errBucketName.With("BucketName", r.bucket)
+	}
+	return nil
+}
+
+// hostBucket returns the bucket that a host names, or "".
+func hostBucket(host, domain string) string {
+	if domain == "" {
+		return ""
+	}
+	name, _, _ := strings.Cut(host, ":")
+	domain, _, _ = strings.Cut(domain, ":")
+	if bucket, found := strings.CutSuffix(name, "."+domain); found {
+		return bucket
 	}
 	return ""
 }
 
-// findAction sets the subresource and the action, or refuses an operation that does not exist here.
-func (r *request) findAction() error {
-	if source := r.header("X-Amz-Copy-Source"); source != "" && r.method != "PUT" && r.query("uploadId") != "" {
-		return s3err.GetInvalidArgumentErr(s3err.InvalidArgCopySource, source)
-	}
-	actions, kind := bucketActions, s3err.ResourceTypeBucket
-	if r.key != "" {
-		actions, kind = objectActions, s3err.ResourceTypeObject
-	}
-	for name := range r.http.QueryArgs().All() {
-		if len(name) == 0 || actions[route{r.method, string(name)}] == "" {
-			continue
-		}
-		if r.subresource != "" {
-			return model.Errorf(model.CodeInvalidArgument, "read request", "?%s conflicts with ?%s", name,
-				r.subresource)
-		}
-		r.subresource = string(name)
-	}
-	r.action = actions[r.route]
-	for name, value := range r.http.QueryArgs().All() {
-		if !r.takes(string(name), len(value) > 0) {
-			return notImplemented(r.method + " with ?" + url.QueryEscape(string(name)) +
-				" is not supported; nothing was changed")
-		}
-	}
-	for _, name := range unsupportedHeaders {
-		if r.header(name) != "" {
-			return notImplemented("the header " + name + " is not supported; nothing was changed")
-		}
-	}
-	if r.action == "" {
-		return s3err.GetMethodNotAllowedErr(r.method, kind, nil)
-	}
-	return r.checkEmptyValues()
+func isAmz[T string | []byte](name T) bool {
+	return len(name) > len("x-amz-") && strings.EqualFold(string(name[:len("x-amz-")]), "x-amz-")
 }
 
-// checkEmptyValues refuses a write with an empty version or source, as a script sends for an unset variable. The
-// library would delete the current object, or replace it with an empty one.
-func (r *request) checkEmptyValues() error {
-	const source = "X-Amz-Copy-Source"
-	switch {
-	case !r.reads() && r.http.QueryArgs().Has("versionId") && r.query("versionId") == "":
-		return s3err.GetInvalidArgumentErr(s3err.InvalidArgVersionId, "")
-	case r.putsContent() && r.header(source) == "" && len(r.http.Request.Header.PeekAll(source)) > 0:
-		return s3err.GetInvalidArgumentErr(s3err.InvalidArgCopySourceBucket, "")
-	}
-	return nil
-}
-
-// queryAttribute matches the attributes of an object that a presigned URL may have in its query.
-var queryAttribute = regexp.MustCompile(`^(?i)x-amz-(meta-|(tagging|storage-class|website-redirect-location)$)`)
-
-// takeQueryAttributes turns attributes in the query into headers and r.meta. It must run after the signature check.
-func (r *request) takeQueryAttributes() error {
-	if r.action != auth.PutObjectAction || r.isForm() { // the signature of a form does not cover its query
+// collectFields gathers the x-amz-* headers, and the parameters that a presigned URL has in their place. A signature
+// covers all of them. The signature of a form covers none, so a form uses only its own fields.
+func (r *request) collectFields() error {
+	if r.method == http.MethodPost && r.key == "" && !r.hasParam("delete") {
 		return nil
 	}
-	for name, value := range r.http.QueryArgs().All() {
-		if !queryAttribute.Match(name) || r.header(string(name)) != "" {
+	count := 0
+	for name, value := range r.http.Request.Header.All() {
+		if !isAmz(name) {
 			continue
 		}
-		if !httpguts.ValidHeaderFieldName(string(name)) || !httpguts.ValidHeaderFieldValue(string(value)) {
-			return model.Errorf(model.CodeInvalidArgument, "read request", "%q is not valid as a header", name)
+		if count++; count > maxParams {
+			return s3err.InvalidRequest("the request has more than %d x-amz-* headers", maxParams)
 		}
-		if key, isMeta := strings.CutPrefix(strings.ToLower(string(name)), "x-amz-meta-"); isMeta {
-			r.meta = with(r.meta, map[string]string{key: string(value)})
+		lower := strings.ToLower(string(name))
+		if i := indexOf(r.amz, lower); i >= 0 {
+			r.amz[i].Value += "," + string(value)
 		} else {
-			r.http.Request.Header.SetBytesKV(name, value)
+			r.amz = append(r.amz, signature.Param{Name: lower, Value: string(value)})
 		}
-		if len(r.meta) > model.MaxMetaEntries {
-			return model.Errorf(model.CodeInvalidArgument, "read request", "the query has too much metadata")
+	}
+	for _, p := range r.query {
+		if isAmz(p.Name) && !signature.IsParam(p.Name) {
+			if p.Name = strings.ToLower(p.Name); indexOf(r.amz, p.Name) < 0 {
+				r.amz = append(r.amz, p)
+			}
 		}
 	}
 	return nil
 }
 
-// takes reports whether the operation may have a query parameter. Reads ignore most unknown ones, because links carry
-// them to defeat caches. Writes ignore none.
-func (r *request) takes(name string, hasValue bool) bool {
-	switch {
-	case name == r.subresource || slices.Contains(commonParameters, name):
-		return true
-	case r.reads() && r.key == "":
-		return hasValue || slices.Contains(listParameters, name)
-	case r.reads():
-		return name != "torrent"
-	case name == "versionId":
-		return r.key != "" && versionActions[r.action] != ""
-	case name == "partNumber":
-		return r.key != "" && r.method == "PUT" // the library refuses it without uploadId
+func indexOf(params []signature.Param, name string) int {
+	return slices.IndexFunc(params, func(p signature.Param) bool { return p.Name == name })
+}
+
+func lookup(params []signature.Param, name string) (value string, found bool) {
+	if i := indexOf(params, name); i >= 0 {
+		return params[i].Value, true
 	}
-	name = strings.ToLower(name)
-	return strings.HasPrefix(name, "x-amz-") &&
-		!slices.ContainsFunc(headersOnly, func(header string) bool { return strings.HasPrefix(name, header) })
+	return "", false
 }
 
-func (r *request) header(name string) string { return string(r.http.Request.Header.Peek(name)) }
-func (r *request) query(name string) string  { return string(r.http.QueryArgs().Peek(name)) }
-func (r *request) reads() bool               { return r.method == "GET" || r.method == "HEAD" }
-func (r *request) isForm() bool              { return r.route == route{"POST", ""} }
-
-// form returns the fields of an HTML form once the library has read them; nil for other requests.
-func (r *request) form() map[string]string {
-	form, _ := r.http.Value(string(utils.ContextKeyObjectPostResult)).(middlewares.PostObjectResult)
-	return form.Fields
+// lookupField returns a header by its lower-case name, or the field that stands for it in a form.
+func (r *request) lookupField(name string) (value string, found bool) {
+	switch {
+	case isAmz(name):
+		return lookup(r.amz, name)
+	case r.form != nil:
+		value, found = r.form.Fields[name]
+		return value, found
+	}
+	sent := r.http.Request.Header.Peek(name)
+	return string(sent), len(sent) > 0
 }
 
-// putsContent reports whether the request stores an object or a part, from its body or as a copy.
-func (r *request) putsContent() bool { return r.method == "PUT" && r.action == auth.PutObjectAction }
+func (r *request) field(name string) string {
+	value, _ := r.lookupField(name)
+	return value
+}
+
+func (r *request) param(name string) string {
+	value, _ := lookup(r.query, name)
+	return value
+}
+
+func (r *request) hasParam(name string) bool { return indexOf(r.query, name) >= 0 }
+
+// maxListed limits the entries of one page of any listing.
+const maxListed = 1000
+
+// count returns the value of a parameter or header that is a count, or `unset` if the text is empty.
+func count(name, text string, unset int) (int, error) {
+	n, err := strconv.ParseInt(cmp.Or(text, strconv.Itoa(unset)), 10, 32)
+	switch {
+	case err != nil:
+		return 0, s3err.InvalidArgument(name, text, "Provided %s not an integer or within integer range", text)
+	case n < 0:
+		return 0, s3err.InvalidArgument(name, text, "Argument %s must be an integer between 0 and 2147483647", text)
+	}
+	return int(n), nil
+}
+
+// pageSize returns the value of a parameter such as max-keys, at most maxListed.
+func (r *request) pageSize(name string) (int, error) {
+	n, err := count(name, r.param(name), maxListed)
+	return min(n, maxListed), err
+}

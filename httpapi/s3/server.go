@@ -2,37 +2,28 @@ package s3
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
-	"errors"
 	"io"
 	"log/slog"
-	"math"
-	"reflect"
-	"strings"
+	"net/http"
 	"time"
 
-	"github.com/gofiber/fiber/v3"
+	"github.com/fasthttp/router"
 	"github.com/valyala/fasthttp"
-	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3api"
-	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3log"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/signature"
 	"tiercel/messages"
 )
 
-// Region is the region that clients must sign for. It is their default.
+// Region is the location of a bucket that was created without one. Requests may be signed for any region.
 const Region = "us-east-1"
 
 // Store is what this package needs of the node behind it. Errors are *model.Error.
 type Store interface {
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
-	// Stat returns the newest row of a file; not_found if there is none.
-	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
-	// StatVersion is Stat for one version; 0 is the current one.
+	// StatVersion returns the row of one version of a file, or not_found. 0 is the current version.
 	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
 	SetVersioning(ctx context.Context, rule *messages.SetVersioning) error
 	ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error)
@@ -67,124 +58,113 @@ type Config struct {
 	Refused func(name, method, path, from, code string)
 }
 
-// New returns the handler for all S3 requests.
-func New(cfg Config) (fasthttp.RequestHandler, error) {
-	// The library requires a root account. Give it random keys that nobody knows.
-	var secret [64]byte
-	_, _ = rand.Read(secret[:]) // never fails (crypto/rand)
-	root := middlewares.RootUserConfig{Access: hex.EncodeToString(secret[:32]), Secret: hex.EncodeToString(secret[32:])}
-	options := []s3api.Option{
-		s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithDisableACL(), s3api.WithMpMaxParts(maxParts),
-		s3api.WithConcurrencyLimiter(math.MaxInt32, math.MaxInt32), // httpapi has limits of its own
+// Server answers S3 requests. It implements pipeline.Protocol.
+type Server struct {
+	Config
+	router       *router.Router
+	subresources map[string]bool // the query parameters that select an operation
+	verifier     signature.Verifier
+	actions      actionNames
+	records      recordCache
+}
+
+// New returns the server for all S3 requests.
+func New(cfg Config) *Server {
+	s := &Server{Config: cfg}
+	s.addRoutes(operations())
+	s.verifier.Subresource = func(name string) bool { return s.subresources[name] }
+	s.verifier.Secret = func(access string, now time.Time) (string, bool) {
+		secret, _, err := cfg.Keys.Key(access, now)
+		return secret, err == nil
 	}
-	if cfg.Domain != "" {
-		options = append(options, s3api.WithHostStyle(cfg.Domain))
+	return s
+}
+
+// Serve implements pipeline.Protocol.
+func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
+	r := s.newRequest(ctx, front)
+	err := r.parse()
+	if err == nil {
+		err = r.check()
 	}
-	f := &files{Config: cfg}
-	server, err := s3api.New(f, root, Region, accounts{keys: cfg.Keys}, &refusals{f}, nil, nil, nil, options...)
+	if err == nil {
+		err = r.openBody()
+	}
+	if err == nil {
+		err = r.op.serve(r)
+	}
+	r.finish(err)
+}
+
+// Expect implements pipeline.Protocol. A form passes, because its signature is in its body.
+func (s *Server) Expect(ctx *fasthttp.RequestCtx, front pipeline.Request) bool {
+	r := s.newRequest(ctx, front)
+	err := r.parse()
+	if err == nil && r.op.body != bodyForm {
+		err = r.check()
+	}
 	if err != nil {
-		return nil, err
+		r.finish(err)
 	}
-	// The library only serves listeners of its own, which lack our limits on slow clients.
-	app := reflect.ValueOf(server).Elem().FieldByName("app")
-	if !app.IsValid() || app.Type() != reflect.TypeFor[*fiber.App]() {
-		return nil, errors.New("the S3 library has no handler where it was expected")
-	}
-	library := (*fiber.App)(app.UnsafePointer()).Handler()
-	return func(ctx *fasthttp.RequestCtx) {
-		if err := f.serve(ctx, library); err != nil {
-			Refuse(&ctx.Response, err)
-			ctx.SetConnectionClose() // the body is not read
-		}
-	}, nil
+	return err == nil
 }
 
-// serve answers a request, mostly through the library, or returns why it does not.
-func (f *files) serve(ctx *fasthttp.RequestCtx, library fasthttp.RequestHandler) error {
-	if err := f.upgradeSignature(ctx); err != nil {
-		f.audit(ctx, hostBucket(ctx, f.Domain)+string(ctx.Path()), err)
-		return err
-	}
-	r, err := readRequest(ctx, f.Domain)
-	if err != nil {
-		return err
-	}
-	if err := r.checkBody(); err != nil {
-		return err
-	}
-	ctx.SetUserValue(requestKey{}, r)
-	if served, err := f.serveDirectly(r); served {
-		return err
-	}
-	r.guardSignedChunks()
-	if err := f.forms.hold(r, library); err != nil {
-		return err
-	}
-	r.addCORSNamespace()
-	if r.answer != nil {
-		writeXML(&ctx.Response, fasthttp.StatusOK, r.answer)
-		if ctx.IsDelete() {
-			ctx.SetStatusCode(fasthttp.StatusNoContent)
-		}
-	}
-	if ctx.Response.StatusCode() == fasthttp.StatusBadRequest {
-		// A client that signed for another region learns ours, even from an answer to HEAD.
-		ctx.Response.Header.Set("x-amz-bucket-region", Region)
-	}
-	return nil
+// Reject implements pipeline.Protocol.
+func (*Server) Reject(response *fasthttp.Response, requestID string, err error) {
+	e := s3err.From(err)
+	response.SetStatusCode(e.Status)
+	response.Header.Set("x-amz-request-id", requestID)
+	response.Header.SetContentType("application/xml")
+	response.SetBody(e.XML(requestID))
 }
 
-// accounts shows our keys to the library. It lets all of them do everything: access.go decides what each may do.
-type accounts struct {
-	auth.IAMServiceSingle
-	keys Keys
-}
-
-func (a accounts) GetUserAccount(access string) (auth.Account, error) {
-	secret, _, err := a.keys.Key(access, time.Now())
-	if err != nil {
-		return auth.Account{}, auth.ErrNoSuchUser
+// check authenticates, admits and authorizes a request. It is admitted before the bucket's policy is read, because that
+// read is already work for the store.
+func (r *request) check() error {
+	if r.op.access == preflight {
+		return nil
 	}
-	return auth.Account{Access: access, Secret: secret, Role: auth.RoleAdmin}, nil
+	if err := r.authenticate(); err != nil {
+		return err
+	}
+	if err := r.front.Admit(r.Caller); err != nil {
+		return err
+	}
+	return r.authorize()
 }
 
-// ResolveAccounts accepts all principals of a policy. checkPolicy checks them, because it knows the tenant.
-func (accounts) ResolveAccounts([]string) ([]string, error) { return nil, nil }
-
-// audit reports err to Config.Refused if it is an authentication or authorization failure.
-func (f *files) audit(ctx *fasthttp.RequestCtx, path string, err error) {
-	if err == nil || f.Refused == nil {
+// finish completes the response, which is an error response unless err is nil.
+func (r *request) finish(err error) {
+	if r.http.Request.Header.Peek("Origin") != nil && r.method != http.MethodOptions {
+		r.addCORSHeaders()
+	}
+	if err == nil {
+		r.setHeader("x-amz-request-id", r.front.ID())
 		return
 	}
-	switch code := codeOf(err); code {
-	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "RequestTimeTooSkewed":
-		name := ""
-		if _, who, err := f.Keys.Key(accessKey(ctx), time.Now()); err == nil {
-			name = who.Name
+	r.Reject(&r.http.Response, r.front.ID(), r.report(r.object, err))
+}
+
+// report logs an internal error, audits a denial of access to an object, and returns the error in S3's form.
+func (r *request) report(o *object, err error) *s3err.Error {
+	e := s3err.From(err)
+	switch e.Code {
+	case s3err.InternalError.Code:
+		if r.ctx.Err() == nil {
+			r.Log.Error("an S3 request failed", "request_id", r.front.ID(), "error", err)
 		}
-		path = strings.Clone(path[:min(len(path), model.MaxPathBytes)]) // it lies in a buffer of the request
-		f.Refused(name, string(ctx.Method()), path, ctx.RemoteAddr().String(), code)
+	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed":
+		if r.Refused == nil {
+			break
+		}
+		name, path := "", "/"+o.bucket
+		if r.Who != nil {
+			name = r.Who.Name
+		}
+		if o.key != "" {
+			path += "/" + o.key
+		}
+		r.Refused(name, r.method, path[:min(len(path), model.MaxPathBytes)], r.http.RemoteAddr().String(), e.Code)
 	}
+	return e
 }
-
-// refusals passes the outcome of each request from the library to audit.
-type refusals struct{ files *files }
-
-func (r *refusals) Log(ctx fiber.Ctx, err error, _ []byte, _ s3log.LogMeta) {
-	r.files.audit(ctx.RequestCtx(), ctx.Path(), err)
-}
-
-func (*refusals) HangUp() error   { return nil }
-func (*refusals) Shutdown() error { return nil }
-
-// files is the backend of the library.
-type files struct {
-	backend.BackendUnsupported
-	Config
-	records recordCache
-	forms   formMemory
-	signing signingKeys
-}
-
-// String names the backend.
-func (*files) String() string { return "tiercel" }

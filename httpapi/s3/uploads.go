@@ -2,148 +2,127 @@ package s3
 
 import (
 	"cmp"
-	"context"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
-
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// ListParts lists the parts of an upload.
-func (f *files) ListParts(ctx context.Context, in *s3.ListPartsInput) (out s3response.ListPartsResult, err error) {
-	c, err := f.caller(ctx, model.RoleReadOnly)
+type partEntry struct {
+	PartNumber         int
+	LastModified, ETag string `xml:",omitempty"`
+	Size               uint64
+	Sum                sum
+}
+
+// uploadEntry describes an upload. In firstUploads one without an id is a common prefix.
+type uploadEntry struct {
+	Key, UploadId, Initiated, StorageClass string
+	Initiator, Owner                       owner
+	ChecksumAlgorithm, ChecksumType        string `xml:",omitempty"`
+}
+
+func (r *request) describeUpload(id string, row *messages.FileRow) uploadEntry {
+	algorithm, kind := announced(row)
+	return uploadEntry{
+		metaKey.In(row.Meta), id, timestamp(modified(row)), classOf(tierIn(row, metaRequested)), *r.owner(), *r.owner(),
+		algorithm.Upper(), kind,
+	}
+}
+
+func (r *request) listParts() error {
+	after, badMarker := count("part-number-marker", r.param("part-number-marker"), 0)
+	most, badSize := r.pageSize("max-parts")
+	if err := cmp.Or(badMarker, badSize); err != nil {
+		return err
+	}
+	upload, err := r.findUpload()
 	if err != nil {
-		return out, f.failure(err)
+		return err
 	}
-	upload, err := c.upload(ctx, *in.Bucket, *in.Key, *in.UploadId)
-	if err != nil {
-		return out, f.failure(err)
+	out := struct {
+		Bucket string
+		uploadEntry
+		partsPage
+	}{r.bucket, r.describeUpload(r.uploadID(), upload), partsPage{PartNumberMarker: after, MaxParts: most}}
+	var parts []*messages.ListedFile
+	if most > 0 {
+		if parts, out.IsTruncated, err = r.parts(r.uploadID()).List(r.ctx, int32(min(after, maxParts)), most); err != nil {
+			return err
+		}
 	}
-	behind, err := partMarker(in.PartNumberMarker)
-	if err != nil {
-		return out, f.failure(err)
-	}
-	about := c.describeUpload(*in.UploadId, upload)
-	most := int(keysWanted(in.MaxParts))
-	out = s3response.ListPartsResult{
-		Bucket: *in.Bucket, Key: *in.Key, UploadID: *in.UploadId, PartNumberMarker: behind, MaxParts: most,
-		StorageClass: about.StorageClass, Initiator: about.Initiator, Owner: about.Owner,
-		ChecksumAlgorithm: cmp.Or(about.ChecksumAlgorithm, "null"), ChecksumType: cmp.Or(about.ChecksumType, "null"),
-	}
-	if most <= 0 {
-		return out, nil
-	}
-	parts, more, err := c.parts(*in.UploadId).List(ctx, int32(min(behind, maxParts)), most)
-	if err != nil {
-		return out, f.failure(err)
-	}
-	out.IsTruncated = more
 	for _, part := range parts {
-		number, err := strconv.Atoi(part.Path[strings.LastIndexByte(part.Path, '/')+1:])
-		if err != nil {
-			continue // not a part
+		out.NextPartNumberMarker, _ = strconv.Atoi(path.Base(part.Path)) // only putPart names these files
+		entry := partEntry{out.NextPartNumberMarker, timestamp(modified(part.Row)), etagOf(part.Row), part.Row.SizeBytes, sum{}}
+		if out.ChecksumAlgorithm != "" {
+			entry.Sum = storedSum(part.Row)
 		}
-		out.Parts = append(out.Parts, s3response.Part{
-			PartNumber: number, ETag: etagOf(part.Row), Size: int64(part.Row.SizeBytes),
-			LastModified: *modified(part.Row),
-		})
-		if about.ChecksumAlgorithm != "" {
-			setChecksum(&out.Parts[len(out.Parts)-1], part.Row)
-		}
-		out.NextPartNumberMarker = number
+		out.Part = append(out.Part, entry)
 	}
-	return out, nil
+	out.ChecksumAlgorithm, out.ChecksumType = cmp.Or(out.ChecksumAlgorithm, "null"), cmp.Or(out.ChecksumType, "null")
+	return r.reply("ListPartsResult", out)
 }
 
-func (c *caller) describeUpload(id string, row *messages.FileRow) s3response.Upload {
-	kind, scope := announced(row)
-	asked, _ := strconv.ParseUint(row.Meta[metaRequested], 10, 8) // 0 is STANDARD
-	owner := s3response.Owner{ID: c.tenant, DisplayName: c.tenant}
-	return s3response.Upload{
-		Key: row.Meta[metaKey], UploadID: id, Initiated: *modified(row), Initiator: s3response.Initiator(owner),
-		Owner: owner, StorageClass: classOf(&messages.FileRow{TierAsked: uint32(asked)}),
-		ChecksumAlgorithm: algorithmOf(kind), ChecksumType: scope,
-	}
-}
-
-// ListMultipartUploads lists the uploads to a bucket that are under way, by key and then by age. A marker is a position
-// in that order: its upload may have ended.
-func (f *files) ListMultipartUploads(
-	ctx context.Context, in *s3.ListMultipartUploadsInput,
-) (out s3response.ListMultipartUploadsResult, err error) {
-	c, err := f.bucket(ctx, *in.Bucket)
+// listUploads lists the uploads of a bucket, by key and then by age. A marker is a position in that order: its upload
+// may have ended.
+func (r *request) listUploads() error {
+	l, err := r.newListing("max-uploads")
 	if err != nil {
-		return out, f.failure(err)
+		return err
 	}
-	text := backend.GetStringFromPtr
-	out = s3response.ListMultipartUploadsResult{
-		Bucket: *in.Bucket, KeyMarker: text(in.KeyMarker), UploadIDMarker: text(in.UploadIdMarker),
-		Prefix: text(in.Prefix), Delimiter: text(in.Delimiter), MaxUploads: max(int(keysWanted(in.MaxUploads)), 0),
+	after := uploadEntry{Key: r.param("key-marker"), UploadId: r.param("upload-id-marker")}
+	if after.Key != "" && after.UploadId != "" && !isUploadID(after.UploadId) {
+		return s3err.InvalidArgument("upload-id-marker", after.UploadId, "Invalid uploadId marker")
 	}
-	if out.KeyMarker != "" && out.UploadIDMarker != "" && !isUploadID(out.UploadIDMarker) {
-		return out, s3err.GetInvalidArgumentErr(s3err.InvalidArgUploadIdMarker, out.UploadIDMarker)
-	}
-	found, err := c.firstUploads(ctx, &out)
+	found, err := r.firstUploads(&l, after)
 	if err != nil {
-		return out, f.failure(err)
+		return err
 	}
-	out.IsTruncated = len(found) > out.MaxUploads
-	for _, u := range found[:min(len(found), out.MaxUploads)] {
-		if u.UploadID == "" {
-			out.CommonPrefixes = append(out.CommonPrefixes, s3response.CommonPrefix{Prefix: u.Key})
-		} else {
-			out.Uploads = append(out.Uploads, u)
+	out := struct {
+		Bucket, KeyMarker, UploadIdMarker, NextKeyMarker, NextUploadIdMarker string
+		MaxUploads                                                           int
+		*listing
+		Upload []uploadEntry
+	}{Bucket: r.bucket, KeyMarker: l.encode(after.Key), UploadIdMarker: after.UploadId, MaxUploads: l.most, listing: &l}
+	l.IsTruncated = len(found) > l.most
+	for _, u := range found[:min(len(found), l.most)] {
+		if l.IsTruncated {
+			out.NextKeyMarker, out.NextUploadIdMarker = l.encode(u.Key), u.UploadId
 		}
-		if out.IsTruncated {
-			out.NextKeyMarker, out.NextUploadIDMarker = u.Key, u.UploadID
+		if u.UploadId == "" {
+			l.addPrefix(u.Key)
+			continue
 		}
+		u.Key = l.encode(u.Key)
+		out.Upload = append(out.Upload, u)
 	}
-	keys := []*string{&out.Prefix, &out.Delimiter, &out.KeyMarker, &out.NextKeyMarker}
-	for i := range out.Uploads {
-		keys = append(keys, &out.Uploads[i].Key)
-	}
-	for i := range out.CommonPrefixes {
-		keys = append(keys, &out.CommonPrefixes[i].Prefix)
-	}
-	encoding, err := encodeKeys(ctx, keys)
-	out.EncodingType = string(encoding)
-	return out, f.failure(err)
+	return r.reply("ListMultipartUploadsResult", out)
 }
 
-// firstUploads returns the entries of a page, and one more if there is one. An entry without an id is a common prefix.
-func (c *caller) firstUploads(
-	ctx context.Context, q *s3response.ListMultipartUploadsResult,
-) ([]s3response.Upload, error) {
-	var found []s3response.Upload
-	for after, more := "", true; more; more = after != "" {
-		page, err := c.entries(ctx, &messages.List{Prefix: uploadsDir, After: after})
-		if err != nil {
-			return nil, err
-		}
+// firstUploads returns the entries of a page, and one more if there is one.
+func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEntry, err error) {
+	err = r.eachPage(model.UploadsDir, "", func(page *messages.ListReply) error {
 		for _, file := range page.Files {
-			u := c.describeUpload(strings.TrimPrefix(file.Path, uploadsDir), file.Row)
-			rest, wanted := strings.CutPrefix(u.Key, q.Prefix)
-			if head, _, grouped := strings.Cut(rest, q.Delimiter); grouped && q.Delimiter != "" {
-				u = s3response.Upload{Key: q.Prefix + head + q.Delimiter}
+			u := r.describeUpload(strings.TrimPrefix(file.Path, model.UploadsDir), file.Row)
+			rest, wanted := strings.CutPrefix(u.Key, l.prefix)
+			if head, _, grouped := strings.Cut(rest, l.delimiter); grouped && l.delimiter != "" {
+				u = uploadEntry{Key: l.prefix + head + l.delimiter}
 			}
-			behind := u.Key > q.KeyMarker ||
-				u.Key == q.KeyMarker && q.UploadIDMarker != "" && u.UploadID > q.UploadIDMarker
-			if wanted && behind && file.Row.Meta[metaBucket] == q.Bucket {
+			follows := u.Key > after.Key || u.Key == after.Key && after.UploadId != "" && u.UploadId > after.UploadId
+			if wanted && follows && metaBucket.In(file.Row.Meta) == r.bucket {
 				found = append(found, u)
 			}
 		}
-		slices.SortFunc(found, func(a, b s3response.Upload) int {
-			return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.UploadID, b.UploadID))
+		slices.SortFunc(found, func(a, b uploadEntry) int {
+			return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.UploadId, b.UploadId))
 		})
 		found = slices.Compact(found)
-		found, after = found[:min(len(found), q.MaxUploads+1)], page.Next
-	}
-	return found, nil
+		found = found[:min(len(found), l.most+1)]
+		return nil
+	})
+	return found, err
 }

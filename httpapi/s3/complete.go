@@ -1,0 +1,281 @@
+package s3
+
+import (
+	"cmp"
+	"crypto/md5"
+	"encoding/hex"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/multipart"
+	"tiercel/httpapi/s3/checksum"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages"
+)
+
+const (
+	// completeTries bounds the tries of a completion while late repeats replace its parts.
+	completeTries = 5
+	minPartBytes  = 5 << 20 // of all parts but the last
+)
+
+// namedPart is a part as a completion names it.
+type namedPart struct {
+	PartNumber *int32
+	ETag       *string
+	Sums       []struct {
+		XMLName xml.Name
+		Value   string `xml:",chardata"`
+	} `xml:",any"`
+}
+
+// completion is a CompleteMultipartUpload.
+type completion struct {
+	*request
+	target string
+	named  []namedPart
+	etag   string // of the object, without quotes
+	sent   sum    // of the object
+	kind   string // of that checksum, or ""
+	size   int64  // -1: not given
+}
+
+// completeUpload makes an object of the parts of an upload. They are not copied. A repeated request succeeds again.
+func (r *request) completeUpload() error {
+	c, err := r.readCompletion()
+	if err != nil {
+		return err
+	}
+	row, err := c.complete()
+	for try := 1; changed(err) && try < completeTries; try++ {
+		row, err = c.complete()
+	}
+	if err != nil { // another request may have done it meanwhile, or this one before, and its response was lost
+		var unknown error
+		if row, unknown = c.completed(); row == nil || unknown != nil {
+			return cmp.Or(unknown, err)
+		}
+	}
+	r.setHeader(headerVersion, versionHeader(row))
+	return r.reply("CompleteMultipartUploadResult", struct {
+		Location, Bucket, Key, ETag string
+		Sum                         sum
+		ChecksumType                string
+	}{r.location(), r.bucket, r.key, etagOf(row), storedSum(row), storedSum(row).kind()})
+}
+
+func (r *request) readCompletion() (c *completion, err error) {
+	var in struct{ Part []namedPart }
+	if r.decode("CompleteMultipartUpload", &in) != nil || len(in.Part) == 0 || len(in.Part) > maxParts {
+		return nil, s3err.MalformedXML
+	}
+	c = &completion{request: r, named: in.Part, size: -1}
+	sums := md5.New()
+	for _, p := range in.Part {
+		if p.PartNumber == nil || p.ETag == nil {
+			return nil, s3err.MalformedXML
+		}
+		sum, _ := hex.DecodeString(strings.Trim(*p.ETag, `"`)) // a malformed one matches no part
+		sums.Write(sum)
+	}
+	c.etag = fmt.Sprintf("%x-%d", sums.Sum(nil), len(in.Part))
+	if text := r.field("x-amz-mp-object-size"); text != "" {
+		if c.size, err = strconv.ParseInt(text, 10, 64); err != nil {
+			return nil, s3err.InvalidRequest("Value for x-amz-mp-object-size header is invalid: '%s'", text)
+		} else if c.size < 0 {
+			return nil, s3err.InvalidRequest("Value for x-amz-mp-object-size header is less than zero: '%s'", text)
+		}
+	}
+	if c.sent, err = r.sentSum(true); err != nil {
+		return nil, err
+	}
+	if c.kind, err = r.sumKind(); err != nil {
+		return nil, err
+	}
+	c.target, err = pathOf(r.bucket, r.key)
+	return c, err
+}
+
+// completed returns the object that the same request has made, if it is among the newest versions of its path, or nil.
+func (c *completion) completed() (row *messages.FileRow, err error) {
+	page, err := c.entries(&messages.List{Prefix: c.target, OnePath: true, Of: messages.List_VERSIONS, Limit: 100})
+	for _, file := range page.GetFiles() {
+		if meta := file.Row.Meta; file.Path == c.target && metaUpload.In(meta) == c.uploadID() &&
+			metaETag.In(meta) == c.etag {
+			row = file.Row // the oldest: later ones are copies of it
+		}
+	}
+	return row, err
+}
+
+func (c *completion) complete() (*messages.FileRow, error) {
+	upload, err := c.findUpload()
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := c.chooseParts(upload)
+	if err != nil {
+		return nil, err
+	}
+	m, err := c.assemble(upload, chosen)
+	if err != nil {
+		return nil, err
+	}
+	req := &model.PutRequest{Path: c.target}
+	if err := c.addConditions(req); err != nil {
+		return nil, err
+	}
+	// The command also removes the upload's record, so of a completion and an abort only one succeeds.
+	m.File.Conditions = &messages.Conditions{
+		MustNotExist: req.MustNotExist, Versions: req.Versions, Source: model.UploadsDir + c.uploadID(),
+		SourceVersion: upload.Version,
+	}
+	row, err := c.compose(m)
+	if err == nil {
+		_ = c.abort(c.uploadID()) // frees the parts that were not named; what it misses expires
+	}
+	return row, err
+}
+
+// assemble describes the object that consists of the chosen parts.
+func (c *completion) assemble(upload *messages.FileRow, chosen []*messages.FileRow) (*messages.ComposeFile, error) {
+	file := &messages.FileAttributes{
+		Tenant: c.Tenant, Path: c.target, ContentType: upload.ContentType, Tier: tierIn(upload, metaTier),
+		TierAsked: tierIn(upload, metaRequested),
+	}
+	m := &messages.ComposeFile{File: file, Directory: model.PartsDir + c.uploadID()}
+	for i, row := range chosen {
+		file.Crc32C = model.JoinChecksums(file.Crc32C, row.Crc32C, row.SizeBytes)
+		file.SizeBytes += row.SizeBytes
+		m.Parts = append(m.Parts,
+			&messages.ComposePart{Name: multipart.PartName(*c.named[i].PartNumber), Version: row.Version})
+	}
+	if c.size >= 0 && c.size != int64(file.SizeBytes) {
+		return nil, s3err.InvalidRequest(
+			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d",
+			file.SizeBytes, c.size)
+	}
+	whole, err := c.wholeSum(upload, chosen)
+	if err != nil {
+		return nil, err
+	}
+	meta := model.DecodeMeta(upload.Meta)
+	for _, key := range uploadKeys {
+		meta.Set(key, "")
+	}
+	meta.Set(metaETag, c.etag)
+	if meta.Set(metaUpload, c.uploadID()); whole.value != "" {
+		meta.Set(metaChecksum, whole.stored())
+	}
+	if file.Meta, err = meta.Encode(); err == nil {
+		addLayout(file.Meta, chosen, metaAlgorithm.In(upload.Meta) != "")
+	}
+	return m, err
+}
+
+func (c *completion) errPart(p *namedPart) error {
+	return s3err.New(http.StatusBadRequest, "InvalidPart", "One or more of the specified parts could not be found.  "+
+		"The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.").
+		With("UploadId", c.uploadID()).With("PartNumber", *p.PartNumber).With("ETag", *p.ETag)
+}
+
+// chooseParts returns the stored parts that a client names, if they are as it describes them.
+func (c *completion) chooseParts(upload *messages.FileRow) (chosen []*messages.FileRow, err error) {
+	if _, kind := announced(upload); c.kind != "" && kind != "" && c.kind != kind {
+		return nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request must "+
+			"use the same checksum mode.", kind)
+	}
+	stored, _, err := c.parts(c.uploadID()).List(c.ctx, 0, maxParts)
+	if err != nil {
+		return nil, err
+	}
+	rows, last := make(map[string]*messages.FileRow, len(stored)), int32(0)
+	for _, part := range stored {
+		rows[path.Base(part.Path)] = part.Row
+	}
+	for i, p := range c.named {
+		switch {
+		case *p.PartNumber < 1:
+			return nil, s3err.InvalidArgument("PartNumber", fmt.Sprint(*p.PartNumber), "PartNumber must be >= 1")
+		case *p.PartNumber <= last:
+			return nil, s3err.New(http.StatusBadRequest, "InvalidPartOrder",
+				"The list of parts was not in ascending order. Parts must be ordered by part number.")
+		}
+		last = *p.PartNumber
+		row := rows[multipart.PartName(last)]
+		if row == nil || strings.Trim(*p.ETag, `"`) != metaETag.In(row.Meta) {
+			return nil, c.errPart(&p)
+		}
+		if err := c.checkPartSum(&p, upload, row); err != nil {
+			return nil, err
+		}
+		if i < len(c.named)-1 && row.SizeBytes < minPartBytes {
+			return nil, s3err.EntityTooSmall.With("ProposedSize", row.SizeBytes).With("MinSizeAllowed", minPartBytes)
+		}
+		chosen = append(chosen, row)
+	}
+	return chosen, nil
+}
+
+// checkPartSum compares the checksum that a client names for a part with the stored one.
+func (c *completion) checkPartSum(p *namedPart, upload, row *messages.FileRow) error {
+	var sent sum
+	for _, element := range p.Sums {
+		algorithm, known := checksum.Parse(strings.TrimPrefix(element.XMLName.Local, "Checksum"))
+		if !known || element.Value == "" {
+			continue
+		}
+		if sent.value != "" || !algorithm.Valid(element.Value) {
+			return s3err.InvalidArgument("Checksum", element.Value,
+				"Invalid Base64 or multiple checksums present in request")
+		}
+		sent = sum{algorithm, element.Value}
+	}
+	switch wanted, kind := announced(upload); {
+	case sent.value == "" && kind == composite:
+		return s3err.InvalidRequest("The upload was created using a %s checksum. The complete request must include "+
+			"the checksum for each part. It was missing for part %d in the request.", wanted, *p.PartNumber)
+	case sent.value == "":
+	case wanted != "" && sent.algorithm != wanted:
+		return s3err.New(http.StatusBadRequest, "BadDigest",
+			"The %s you specified for part %d did not match what we received.", sent.algorithm, *p.PartNumber)
+	case sent.algorithm == storedSum(row).algorithm && sent != storedSum(row):
+		return c.errPart(p)
+	}
+	return nil
+}
+
+// wholeSum computes the checksum of an object from its parts. If the upload was created with a checksum, the one in the
+// request must match.
+func (c *completion) wholeSum(upload *messages.FileRow, chosen []*messages.FileRow) (whole sum, err error) {
+	wanted, kind := announced(upload)
+	whole.algorithm = cmp.Or(wanted, checksum.Default)
+	parts := make([]checksum.Part, len(chosen))
+	for i, row := range chosen {
+		stored := storedSum(row)
+		if stored.algorithm != whole.algorithm {
+			stored.value = metaDefaultSum.In(row.Meta)
+		}
+		if parts[i] = (checksum.Part{Sum: stored.value, Size: row.SizeBytes}); stored.value == "" {
+			return sum{}, nil // an older program stored this part
+		}
+	}
+	join, suffix := whole.algorithm.Combine, ""
+	if kind == composite {
+		join, suffix = whole.algorithm.Composite, fmt.Sprint("-", len(parts))
+	}
+	if whole.value, err = join(parts); err != nil {
+		return sum{}, err
+	}
+	sent := sum{c.sent.algorithm, strings.TrimSuffix(c.sent.value, suffix)} // the suffix is optional
+	if wanted != "" && sent.value != "" && sent != whole {
+		return sum{}, errBadSum(sent.algorithm)
+	}
+	whole.value += suffix
+	return whole, nil
+}

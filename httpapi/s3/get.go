@@ -1,0 +1,224 @@
+package s3
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages"
+)
+
+func isHeaderValue(text string) bool { return httpguts.ValidHeaderFieldValue(text) }
+
+// responseHeaders has the name of each model.Header in a response.
+var responseHeaders = func() (names [len(model.HeaderNames)]string) {
+	for i, name := range model.HeaderNames {
+		names[i] = http.CanonicalHeaderKey(name)
+	}
+	return names
+}()
+
+// getObject answers GET and HEAD of an object.
+func (r *request) getObject() error {
+	part, err := r.checkReadParams()
+	if err != nil {
+		return err
+	}
+	row, err := r.existing(r.object)
+	if err != nil {
+		return err
+	}
+	fresh, err := r.checkRead("", row)
+	if err != nil {
+		return err
+	}
+	if fresh {
+		r.http.SetStatusCode(http.StatusNotModified)
+		r.describe(row)
+		return nil
+	}
+	s, partial, stored, err := r.selectBytes(row, part)
+	if err != nil {
+		return err
+	}
+	if r.method == http.MethodHead {
+		r.http.Response.Header.SetContentLength(int(s.length))
+	} else {
+		content, err := r.Store.Content(r.ctx, r.Tenant, r.path, row, s.from, s.length)
+		if err == nil {
+			content, err = readAhead(content, int64(s.length))
+		}
+		if err != nil {
+			return err
+		}
+		r.http.SetBodyStream(content, int(s.length))
+	}
+	if r.describe(row); partial {
+		r.http.SetStatusCode(http.StatusPartialContent)
+		r.setHeader("Content-Range", fmt.Sprintf("bytes %d-%d/%d", s.from, s.from+s.length-1, row.SizeBytes))
+	}
+	if part > 0 && partCount(row) > 0 {
+		r.setHeader("x-amz-mp-parts-count", strconv.Itoa(partCount(row)))
+	}
+	if r.field(sumPrefix+"mode") == "ENABLED" {
+		r.setSum(stored, storedSum(row).kind()) // the kind is that of the object, also for a part
+	}
+	return nil
+}
+
+// checkReadParams validates the query of a GET or HEAD, and returns the number of the part that it asks for, or 0.
+func (r *request) checkReadParams() (part int, err error) {
+	for _, p := range r.query {
+		switch {
+		case !strings.HasPrefix(p.Name, "response-"):
+		case r.Who == nil:
+			return 0, s3err.InvalidRequest(
+				"Request specific response headers cannot be used for anonymous GET requests.")
+		case !isHeaderValue(p.Value):
+			return 0, s3err.InvalidArgument(p.Name, p.Value, "the value cannot be sent as a header")
+		}
+	}
+	if !r.hasParam("partNumber") {
+		return 0, nil
+	}
+	if part, err = r.partNumber(); err == nil && r.field("range") != "" {
+		err = s3err.InvalidRequest("Cannot specify both Range header and partNumber query parameter")
+	}
+	return part, err
+}
+
+// selectBytes returns the bytes that a read asks for, and their checksum if it is known.
+func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial bool, stored sum, err error) {
+	if stored = storedSum(row); part > 0 {
+		if s, err = r.partSpan(row, part); err == nil && partCount(row) > 0 {
+			stored.value = partSums(row)[part-1]
+		}
+		return s, s.length > 0, stored, err
+	}
+	if header := r.field("range"); header != "" {
+		current := r.field("if-range")
+		if at, isDate := parseDate(current); current == "" || current == etagOf(row) || isDate && at.Equal(modified(row)) {
+			if s, partial, err = parseRange(header, row.SizeBytes); partial || err != nil {
+				return s, partial, sum{}, err
+			}
+		}
+	}
+	return span{0, row.SizeBytes}, false, stored, nil
+}
+
+// describe sets the headers of an object. The sandbox keeps a stored page from running scripts on this origin.
+func (r *request) describe(row *messages.FileRow) {
+	head, meta := &r.http.Response.Header, model.DecodeMeta(row.Meta)
+	head.SetContentType(cmp.Or(r.param("response-content-type"), row.ContentType, defaultType))
+	head.SetLastModified(modified(row))
+	head.Set("ETag", etagOf(row))
+	head.Set("Accept-Ranges", "bytes")
+	head.Set("Content-Security-Policy", "sandbox")
+	head.Set("X-Content-Type-Options", "nosniff")
+	head.Set(fieldStorageClass, classOf(row.TierAsked))
+	for i, value := range meta.Headers {
+		if len(r.query) > 0 {
+			value = cmp.Or(r.param("response-"+model.HeaderNames[i]), value)
+		}
+		r.setHeader(responseHeaders[i], value)
+	}
+	for name, value := range meta.User {
+		head.Set(userPrefix+name, value)
+	}
+	r.setHeader(headerVersion, cmp.Or(versionHeader(row), r.version))
+	r.setHeader(fieldRedirect, meta.System[metaRedirect])
+	if all := meta.System[metaTags]; all != "" {
+		head.Set("x-amz-tagging-count", strconv.Itoa(len(storedTags(all))))
+	}
+}
+
+// attributeNames are the values of x-amz-object-attributes.
+var attributeNames = []string{"ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"}
+
+type objectAttributes struct {
+	ETag         string         `xml:",omitempty"`
+	Checksum     *sumAttributes `xml:",omitempty"`
+	ObjectParts  *partsPage     `xml:",omitempty"`
+	StorageClass string         `xml:",omitempty"`
+	ObjectSize   *uint64        `xml:",omitempty"`
+}
+
+type sumAttributes struct {
+	Sum          sum
+	ChecksumType string
+}
+
+type partsPage struct {
+	PartsCount                                       int `xml:",omitempty"`
+	PartNumberMarker, NextPartNumberMarker, MaxParts int
+	IsTruncated                                      bool
+	Part                                             []partEntry
+}
+
+// getAttributes answers GetObjectAttributes.
+func (r *request) getAttributes() error {
+	const field = "x-amz-object-attributes"
+	wanted := strings.FieldsFunc(r.field(field), func(c rune) bool { return c == ',' || c == ' ' })
+	if len(wanted) == 0 {
+		return s3err.InvalidRequest("The %s header specifying the attributes to be retrieved is either missing or empty",
+			field)
+	}
+	if slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(attributeNames, name) }) {
+		return s3err.InvalidArgument(field, r.field(field), "Invalid attribute name specified.")
+	}
+	row, err := r.existing(r.object)
+	if markerIn(r.err) != "" {
+		return s3err.NoSuchKey
+	} else if err != nil {
+		return err
+	}
+	var out objectAttributes
+	if slices.Contains(wanted, "ETag") {
+		out.ETag = strings.Trim(etagOf(row), `"`)
+	}
+	if stored := storedSum(row); slices.Contains(wanted, "Checksum") {
+		bare, _, _ := strings.Cut(stored.value, "-") // S3 leaves out the number of parts here
+		out.Checksum = &sumAttributes{sum{stored.algorithm, bare}, stored.kind()}
+	}
+	if slices.Contains(wanted, "ObjectParts") && partCount(row) > 0 {
+		if out.ObjectParts, err = r.describeParts(row); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(wanted, "StorageClass") {
+		out.StorageClass = classOf(row.TierAsked)
+	}
+	if slices.Contains(wanted, "ObjectSize") {
+		out.ObjectSize = &row.SizeBytes
+	}
+	r.http.Response.Header.SetLastModified(modified(row))
+	r.setHeader(headerVersion, versionHeader(row))
+	return r.reply("GetObjectAttributesResponse", out)
+}
+
+func (r *request) describeParts(row *messages.FileRow) (*partsPage, error) {
+	after, badMarker := count("x-amz-part-number-marker", r.field("x-amz-part-number-marker"), 0)
+	most, badSize := count("x-amz-max-parts", r.field("x-amz-max-parts"), maxListed)
+	sizes, err := r.partSizes(row)
+	if err := cmp.Or(badMarker, badSize, err); err != nil {
+		return nil, err
+	}
+	most = min(most, maxListed)
+	end, sums := min(after+most, len(sizes)), partSums(row)
+	page := &partsPage{
+		PartsCount: len(sizes), PartNumberMarker: after, NextPartNumberMarker: end, MaxParts: most,
+		IsTruncated: end < len(sizes),
+	}
+	for i := after; i < end; i++ {
+		page.Part = append(page.Part,
+			partEntry{PartNumber: i + 1, Size: sizes[i], Sum: sum{storedSum(row).algorithm, sums[i]}})
+	}
+	return page, nil
+}

@@ -1,0 +1,103 @@
+package s3
+
+import (
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
+)
+
+// A key may have empty segments, which a path may not. These reserved names stand for them.
+const (
+	// directoryFile is the last segment of a key that ends with "/".
+	directoryFile = ".s3-directory"
+	// emptySegment is any other. Like the "/" after it, it sorts after the other ASCII names that begin with a dot.
+	emptySegment = ".~"
+)
+
+var errBucketName = s3err.New(http.StatusBadRequest, "InvalidBucketName", "The specified bucket is not valid.")
+
+func errNoBucket(name string) error { return s3err.NoSuchBucket.With("BucketName", name) }
+
+func errKeyTooLong(key string) error {
+	return s3err.New(http.StatusBadRequest, "KeyTooLongError", "Your key is too long.").
+		With("Size", len(key)).With("MaxSizeAllowed", model.MaxS3KeyBytes)
+}
+
+// isBucketName reports whether a name has 3 to 63 lower-case letters, digits, dots and hyphens, with a letter or digit
+// at each end, and is no IP address.
+func isBucketName(name string) bool {
+	other := func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' && c != '.' }
+	if len(name) < 3 || len(name) > 63 || strings.Trim(name, "-.") != name || strings.ContainsFunc(name, other) {
+		return false
+	}
+	if !strings.Contains(name, ".") {
+		return true
+	}
+	_, err := netip.ParseAddr(name)
+	return err != nil && !strings.Contains(name, "..")
+}
+
+// prefixOf returns how the paths begin whose keys begin with a prefix.
+func prefixOf(bucket, prefix string) string {
+	path := "/" + bucket + "/" + prefix
+	for strings.Contains(path, "//") { // twice at most
+		path = strings.ReplaceAll(path, "//", "/"+emptySegment+"/")
+	}
+	return path
+}
+
+// pathOf returns the path of an object.
+func pathOf(bucket, key string) (string, error) {
+	path := prefixOf(bucket, key)
+	switch {
+	case len(key) > model.MaxS3KeyBytes:
+		return "", errKeyTooLong(key)
+	case strings.HasSuffix(path, "/"+directoryFile) ||
+		strings.Contains(key, emptySegment) && strings.Contains("/"+key, "/"+emptySegment+"/"):
+		return "", s3err.InvalidArgument("key", key,
+			"the names %q and %q are reserved: they store the empty segments of keys", directoryFile, emptySegment)
+	case strings.HasSuffix(path, "/"):
+		path += directoryFile
+	}
+	return path, model.CheckStoredPath(path)
+}
+
+// keyOf returns the key of a file of a bucket, or the common prefix for a prefix of paths.
+func keyOf(bucket, path string) string {
+	path = path[len(bucket)+1:]
+	if dir, marked := strings.CutSuffix(path, "/"+directoryFile); marked {
+		path = dir + "/"
+	}
+	for strings.Contains(path, "/"+emptySegment+"/") {
+		path = strings.ReplaceAll(path, "/"+emptySegment+"/", "//")
+	}
+	return path[1:]
+}
+
+// parseSource reads x-amz-copy-source. Only a "?" that is not escaped ends the key.
+func parseSource(text string) (*object, error) {
+	bad := func(what string) error {
+		return s3err.InvalidArgument(fieldCopySource, text, "Invalid copy source %s", what)
+	}
+	escaped, version, versioned := strings.Cut(text, "?versionId=")
+	path, badPath := url.QueryUnescape(escaped)
+	version, badVersion := url.QueryUnescape(version)
+	o := &object{version: version}
+	o.bucket, o.key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	switch {
+	case badPath != nil || badVersion != nil:
+		return nil, bad("encoding")
+	case !isBucketName(o.bucket):
+		return nil, bad("bucket name")
+	case o.key == "" || slices.ContainsFunc(strings.Split(o.key, "/"), func(s string) bool { return s == "." || s == ".." }):
+		return nil, bad("object key")
+	case versioned && version == "":
+		return nil, errVersionID("")
+	}
+	return o, nil
+}

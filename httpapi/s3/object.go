@@ -1,0 +1,199 @@
+package s3
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages"
+)
+
+// object names a bucket, an object, or a version of an object.
+type object struct {
+	bucket, key, version string
+
+	// The result of stat. A handler gets the same row by which its request was authorized.
+	path string
+	row  *messages.FileRow
+	err  error
+}
+
+// stat returns the row of an object, or not_found. That includes a key that S3 allows and no path can have.
+func (r *request) stat(o *object) (*messages.FileRow, error) {
+	if o.row != nil || o.err != nil {
+		return o.row, o.err
+	}
+	if o.path, o.err = pathOf(o.bucket, o.key); o.err == nil {
+		o.row, o.err = r.statPath(o.path, o.version)
+	} else if s3err.Code(o.err) == "InvalidArgument" {
+		o.err = model.Errorf(model.CodeNotFound, "stat", "no file can have this key")
+	}
+	return o.row, o.err
+}
+
+// existing is stat with S3's errors and headers for a missing version or a delete marker.
+func (r *request) existing(o *object) (*messages.FileRow, error) {
+	row, err := r.stat(o)
+	return row, r.versionError(o, err)
+}
+
+// statPath returns the row of a version of a file; "" is the current one. Without a master it returns no_master.
+func (r *request) statPath(path, version string) (*messages.FileRow, error) {
+	id, err := parseVersion(version)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := r.Store.StatVersion(r.ctx, r.Tenant, path, id, false)
+	if err != nil {
+		return nil, err
+	}
+	if reply.Unchecked {
+		return nil, model.Errorf(model.CodeNoMaster, "stat", "there is no master at the moment; try again")
+	}
+	return reply.Row, nil
+}
+
+// versionError turns not_found into S3's error for a missing version or a delete marker, and sets its headers.
+func (r *request) versionError(o *object, err error) error {
+	if !isNotFound(err) {
+		return err
+	}
+	marker := markerIn(err)
+	if marker != "" {
+		r.setHeader("x-amz-delete-marker", "true")
+		r.setHeader(headerVersion, marker)
+	}
+	switch {
+	case o.version == "":
+		return s3err.NoSuchKey.With("Key", o.key)
+	case marker != "":
+		return s3err.MethodNotAllowed.With("Method", r.method).With("ResourceType", "DeleteMarker")
+	}
+	return s3err.New(http.StatusNotFound, "NoSuchVersion", "The specified version does not exist.").
+		With("Key", o.key).With("VersionId", o.version)
+}
+
+const (
+	headerVersion = "x-amz-version-id"
+	nullVersion   = "null"
+	// foreignVersion stands for a version id of another store. No file here has it.
+	foreignVersion = model.NullVersion - 1
+)
+
+func errVersionID(text string) error {
+	return s3err.InvalidArgument("versionId", text, "Invalid version id specified")
+}
+
+// parseVersion returns the catalog's id for a version id of S3, or 0 if that is empty.
+func parseVersion(text string) (uint64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	switch id, err := strconv.ParseUint(text, 10, 63); {
+	case text == nullVersion:
+		return model.NullVersion, nil
+	case err == nil && id > 0:
+		return id, nil
+	case strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }):
+		return 0, errVersionID(text)
+	}
+	return foreignVersion, nil
+}
+
+// versionName returns the version id of a row in S3.
+func versionName(row *messages.FileRow) string {
+	if !row.Versioned {
+		return nullVersion
+	}
+	return strconv.FormatUint(row.VersionID(), 10)
+}
+
+// versionHeader returns x-amz-version-id for a row, or "" if versioning never applied to it.
+func versionHeader(row *messages.FileRow) string {
+	if !row.Versioned && row.StoredStamp == 0 && !row.Old() {
+		return ""
+	}
+	return versionName(row)
+}
+
+func detail(err error, name string) string {
+	if e, ok := errors.AsType[*model.Error](err); ok {
+		return e.Details[name]
+	}
+	return ""
+}
+
+// markerIn returns the version id of the delete marker that caused an error, or "".
+func markerIn(err error) string { return detail(err, model.DetailDeleteMarker) }
+
+// changed reports whether a write was rejected because a file that it needs is gone or at another version.
+func changed(err error) bool { return detail(err, model.DetailReason) == "source_changed" }
+
+func isNotFound(err error) bool { return model.CodeOf(err) == model.CodeNotFound }
+
+// put stores a file of the caller's tenant and returns its row.
+func (r *request) put(req *model.PutRequest) (*messages.FileRow, error) {
+	if req.Tenant = r.Tenant; req.Body == nil {
+		req.Body = http.NoBody
+	}
+	reply, err := r.Store.Put(r.ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return reply.Row, reply.Result.Err("put")
+}
+
+// compose joins files into one and returns its row.
+func (r *request) compose(m *messages.ComposeFile) (*messages.FileRow, error) {
+	result, err := r.Store.Compose(r.ctx, m)
+	if err == nil {
+		err = result.Err("compose")
+	}
+	if err != nil {
+		return nil, err
+	}
+	f := m.File
+	return &messages.FileRow{
+		Version: result.Version, SizeBytes: f.SizeBytes, Crc32C: f.Crc32C, Tier: f.Tier, TierAsked: f.TierAsked,
+		ModifiedUnixMs: result.ModifiedUnixMs, ContentType: f.ContentType, Meta: f.Meta, Versioned: result.Versioned,
+	}, nil
+}
+
+// setAttribute changes one system attribute of the request's object, which must exist. Its version and time stay.
+func (r *request) setAttribute(key model.SystemKey, value string) error {
+	change := &messages.ChangeVersion{
+		Tenant: r.Tenant, Path: r.path, Action: messages.ChangeVersion_SET_META, MetaName: string(key), MetaValue: value,
+	}
+	if r.version != "" {
+		change.VersionId = r.row.VersionID()
+	}
+	if _, err := r.Store.ChangeVersion(r.ctx, change); err != nil {
+		return r.versionError(r.object, err)
+	}
+	r.setHeader(headerVersion, versionHeader(r.row))
+	return nil
+}
+
+// entries returns one page of the tenant's files. Without a master it returns no_master, not an older list: an entry
+// that is missing there may have been acknowledged.
+func (r *request) entries(req *messages.List) (*messages.ListReply, error) {
+	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, r.Tenant
+	return r.Store.List(r.ctx, req)
+}
+
+// eachPage calls fn with each page of a listing.
+func (r *request) eachPage(prefix, delimiter string, fn func(*messages.ListReply) error) error {
+	for after := ""; ; {
+		page, err := r.entries(&messages.List{Prefix: prefix, Delimiter: delimiter, After: after})
+		if err == nil {
+			err = fn(page)
+		}
+		if after = page.GetNext(); err != nil || after == "" {
+			return err
+		}
+	}
+}

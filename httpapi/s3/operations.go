@@ -1,0 +1,149 @@
+package s3
+
+import "net/http"
+
+// operation is one operation of S3.
+type operation struct {
+	name string
+	// route is the method, the scope and, after "?", the query parameter that selects the operation.
+	route string
+	// action is its name in policies, without "s3:". If the operation can name a version, versionAction is the name of
+	// that request.
+	action, versionAction string
+	access                access
+	body                  body
+	serve                 func(*request) error
+}
+
+// access says who may call an operation, and on which resources its action is checked. Unless stated otherwise, that
+// is the bucket or object in the URL, and the bucket must exist. GET and HEAD need the role read-only and other methods
+// read-write, unless the bucket's policy allows the action. A Deny in the policy overrides the role.
+type access uint8
+
+const (
+	standard access = iota
+	// signed is standard, but never allowed without a key.
+	signed
+	// writesObject also checks the actions of the attributes that the request sets.
+	writesObject
+	// copiesObject is signed and writesObject, and checks GetObject on the source. x-amz-copy-source selects it.
+	copiesObject
+	// startsUpload is signed and writesObject.
+	startsUpload
+	// eachKey is signed. The handler checks the action on each key in the body.
+	eachKey
+	// managesPolicy is signed, and no policy can deny it to an admin.
+	managesPolicy
+	// anyBucket is signed, and needs no existing bucket.
+	anyBucket
+	// preflight is not authenticated: browsers send it without credentials.
+	preflight
+)
+
+// body says what the body of a request may be. A positive value is the limit in bytes of an XML or JSON document.
+type body int
+
+const (
+	bodyNone    body = 0
+	bodyContent body = -1 // streamed into an object or a part
+	bodyForm    body = -2 // an HTML form
+	document    body = 64 << 10
+	// longDocument is enough to complete an upload of 10,000 parts.
+	longDocument body = 4 << 20
+)
+
+// operations returns the table of all operations. A request that matches no row changes nothing.
+func operations() []operation {
+	type r = *request
+	return append([]operation{
+		{"ListBuckets", "GET service", "", "", anyBucket, bodyNone, r.listBuckets},
+		{"Preflight", "OPTIONS bucket", "", "", preflight, bodyNone, r.preflight},
+		{"Preflight", "OPTIONS object", "", "", preflight, bodyNone, r.preflight},
+
+		{"CreateBucket", "PUT bucket", "CreateBucket", "", anyBucket, document, r.createBucket},
+		{"HeadBucket", "HEAD bucket", listBucket, "", standard, bodyNone, r.headBucket},
+		{"DeleteBucket", "DELETE bucket", "DeleteBucket", "", standard, bodyNone, r.deleteBucket},
+		{"GetBucketLocation", "GET bucket?location", "GetBucketLocation", "", standard, bodyNone, r.getLocation},
+		{"ListObjects", "GET bucket", listBucket, "", standard, bodyNone, r.listObjects},
+		{"ListObjectVersions", "GET bucket?versions", listVersions, "", standard, bodyNone, r.listVersions},
+		{"DeleteObjects", "POST bucket?delete", deleteObject, deleteVersion, eachKey, longDocument, r.deleteObjects},
+		{"PostObject", "POST bucket", putObject, "", writesObject, bodyForm, r.postObject},
+
+		{"GetBucketAcl", "GET bucket?acl", "GetBucketAcl", "", standard, bodyNone, r.getBucketACL},
+		{"PutBucketAcl", "PUT bucket?acl", "PutBucketAcl", "", standard, document, r.putBucketACL},
+		{"GetBucketCors", "GET bucket?cors", "GetBucketCORS", "", standard, bodyNone, r.getCORS},
+		{"PutBucketCors", "PUT bucket?cors", "PutBucketCORS", "", standard, document, r.putCORS},
+		{"DeleteBucketCors", "DELETE bucket?cors", "PutBucketCORS", "", standard, bodyNone, removes(metaCORS)},
+		{"GetBucketLifecycleConfiguration", "GET bucket?lifecycle", "GetLifecycleConfiguration", "", standard,
+			bodyNone, r.getLifecycle},
+		{"PutBucketLifecycleConfiguration", "PUT bucket?lifecycle", "PutLifecycleConfiguration", "", standard,
+			longDocument, r.changeLifecycle},
+		{"DeleteBucketLifecycle", "DELETE bucket?lifecycle", "PutLifecycleConfiguration", "", standard, bodyNone,
+			r.changeLifecycle},
+		{"GetBucketOwnershipControls", "GET bucket?ownershipControls", "GetBucketOwnershipControls", "", signed,
+			bodyNone, r.getOwnership},
+		{"PutBucketOwnershipControls", "PUT bucket?ownershipControls", "PutBucketOwnershipControls", "", signed,
+			document, r.putOwnership},
+		{"DeleteBucketOwnershipControls", "DELETE bucket?ownershipControls", "PutBucketOwnershipControls", "", signed,
+			bodyNone, removes(metaOwnership)},
+		{"GetBucketPolicy", "GET bucket?policy", "GetBucketPolicy", "", managesPolicy, bodyNone, r.getPolicy},
+		{"PutBucketPolicy", "PUT bucket?policy", "PutBucketPolicy", "", managesPolicy, document, r.putPolicy},
+		{"DeleteBucketPolicy", "DELETE bucket?policy", "DeleteBucketPolicy", "", managesPolicy, bodyNone,
+			removes(metaPolicy)},
+		{"GetBucketPolicyStatus", "GET bucket?policyStatus", "GetBucketPolicyStatus", "", managesPolicy, bodyNone,
+			r.getPolicyStatus},
+		{"GetPublicAccessBlock", "GET bucket?publicAccessBlock", "GetBucketPublicAccessBlock", "", signed, bodyNone,
+			r.getPublicAccessBlock},
+		{"PutPublicAccessBlock", "PUT bucket?publicAccessBlock", "PutBucketPublicAccessBlock", "", signed, document,
+			r.putPublicAccessBlock},
+		{"DeletePublicAccessBlock", "DELETE bucket?publicAccessBlock", "PutBucketPublicAccessBlock", "", signed,
+			bodyNone, removes(metaPublicBlock)},
+		{"GetBucketTagging", "GET bucket?tagging", "GetBucketTagging", "", standard, bodyNone, r.getBucketTags},
+		{"PutBucketTagging", "PUT bucket?tagging", "PutBucketTagging", "", standard, document, r.putBucketTags},
+		{"DeleteBucketTagging", "DELETE bucket?tagging", "PutBucketTagging", "", standard, bodyNone, removes(metaTags)},
+		{"GetBucketVersioning", "GET bucket?versioning", "GetBucketVersioning", "", standard, bodyNone,
+			r.getVersioning},
+		{"PutBucketVersioning", "PUT bucket?versioning", "PutBucketVersioning", "", standard, document,
+			r.putVersioning},
+		{"GetObjectLockConfiguration", "GET bucket?object-lock", "GetBucketObjectLockConfiguration", "", standard,
+			bodyNone, r.getLockConfiguration},
+
+		{"GetObject", "GET object", getObject, getVersion, standard, bodyNone, r.getObject},
+		{"HeadObject", "HEAD object", getObject, getVersion, standard, bodyNone, r.getObject},
+		{"GetObjectAttributes", "GET object?attributes", getAttributes, "GetObjectVersionAttributes", standard,
+			bodyNone, r.getAttributes},
+		{"PutObject", "PUT object", putObject, "", writesObject, bodyContent, r.putObject},
+		{"CopyObject", "PUT object", putObject, "", copiesObject, bodyNone, r.copyObject},
+		{"DeleteObject", "DELETE object", deleteObject, deleteVersion, standard, bodyNone, r.deleteObject},
+		{"GetObjectAcl", "GET object?acl", "GetObjectAcl", "GetObjectVersionAcl", standard, bodyNone, r.getObjectACL},
+		{"PutObjectAcl", "PUT object?acl", putObjectACL, "PutObjectVersionAcl", standard, document, r.putObjectACL},
+		{"GetObjectTagging", "GET object?tagging", "GetObjectTagging", "GetObjectVersionTagging", standard, bodyNone,
+			r.getObjectTags},
+		{"PutObjectTagging", "PUT object?tagging", putObjectTags, "PutObjectVersionTagging", standard, document,
+			r.putObjectTags},
+		{"DeleteObjectTagging", "DELETE object?tagging", "DeleteObjectTagging", "DeleteObjectVersionTagging", standard,
+			bodyNone, r.deleteObjectTags},
+
+		{"CreateMultipartUpload", "POST object?uploads", putObject, "", startsUpload, bodyNone, r.createUpload},
+		{"UploadPart", "PUT object?uploadId", putObject, "", standard, bodyContent, r.uploadPart},
+		{"UploadPartCopy", "PUT object?uploadId", putObject, "", copiesObject, bodyNone, r.copyPart},
+		{"CompleteMultipartUpload", "POST object?uploadId", putObject, "", standard, longDocument, r.completeUpload},
+		{"AbortMultipartUpload", "DELETE object?uploadId", "AbortMultipartUpload", "", standard, bodyNone,
+			r.abortUpload},
+		{"ListParts", "GET object?uploadId", "ListMultipartUploadParts", "", standard, bodyNone, r.listParts},
+		{"ListMultipartUploads", "GET bucket?uploads", "ListBucketMultipartUploads", "", standard, bodyNone,
+			r.listUploads},
+	}, absentOperations()...)
+}
+
+// The actions that access.go refers to.
+const (
+	listBucket, listVersions    = "ListBucket", "ListBucketVersions"
+	getObject, getVersion       = "GetObject", "GetObjectVersion"
+	deleteObject, deleteVersion = "DeleteObject", "DeleteObjectVersion"
+	getAttributes               = "GetObjectAttributes"
+	putObject                   = "PutObject"
+	putObjectACL, putObjectTags = "PutObjectAcl", "PutObjectTagging"
+)
+
+func reads(method string) bool { return method == http.MethodGet || method == http.MethodHead }

@@ -1,0 +1,82 @@
+package s3
+
+import (
+	"bytes"
+	"encoding/xml"
+	"net/http"
+	"time"
+
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages"
+)
+
+const namespace = "http://s3.amazonaws.com/doc/2006-03-01/"
+
+// decode reads the body, an XML document whose root has this name.
+func (r *request) decode(root string, into any) error { return decodeXML(r.document, root, into) }
+
+func decodeXML(text []byte, root string, into any) error {
+	for d := xml.NewDecoder(bytes.NewReader(text)); ; {
+		token, err := d.Token()
+		start, isRoot := token.(xml.StartElement)
+		if err != nil || isRoot && (start.Name.Local != root || d.DecodeElement(into, &start) != nil) {
+			return s3err.MalformedXML
+		}
+		if isRoot {
+			return nil
+		}
+	}
+}
+
+// reply responds with an XML document in S3's namespace.
+func (r *request) reply(root string, value any) error {
+	return r.replyNamed(xml.Name{Space: namespace, Local: root}, value)
+}
+
+func (r *request) replyNamed(root xml.Name, value any) error {
+	text, err := encodeXML(root, value)
+	if err != nil {
+		return err
+	}
+	return r.replyRaw("application/xml", text)
+}
+
+func encodeXML(root xml.Name, value any) ([]byte, error) {
+	text := bytes.NewBufferString(xml.Header)
+	err := xml.NewEncoder(text).EncodeElement(value, xml.StartElement{Name: root})
+	return text.Bytes(), err
+}
+
+func (r *request) replyRaw(contentType string, body []byte) error {
+	r.http.SetContentType(contentType)
+	r.http.Response.SetBodyRaw(body)
+	return nil
+}
+
+// noContent responds with 204 if err is nil, and returns err.
+func (r *request) noContent(err error) error {
+	if err == nil {
+		r.http.SetStatusCode(http.StatusNoContent)
+	}
+	return err
+}
+
+// setHeader sets a header of the response, unless the value is empty.
+func (r *request) setHeader(name, value string) {
+	if value != "" {
+		r.http.Response.Header.Set(name, value)
+	}
+}
+
+// owner is the owner of a bucket, an object or an upload: always the tenant.
+type owner struct{ ID, DisplayName string }
+
+func (r *request) owner() *owner { return &owner{r.Tenant, r.Tenant} }
+
+// modified returns the time of a row, in whole seconds like an HTTP date.
+func modified(row *messages.FileRow) time.Time {
+	return time.UnixMilli(row.ModifiedUnixMs).UTC().Truncate(time.Second)
+}
+
+// timestamp formats a time for XML.
+func timestamp(at time.Time) string { return at.UTC().Format("2006-01-02T15:04:05.000Z") }
