@@ -1,0 +1,122 @@
+package signature
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+)
+
+// dialect is a client's deviation from the canonical request of Version 4. Each dialect covers the whole request.
+type dialect struct {
+	rawPath, rawQuery bool // signed as sent, as curl does
+	unsignedPayload   bool // a presigned URL has x-amz-content-sha256 only among its signed headers or parameters
+}
+
+var dialects = [...]dialect{{}, {rawPath: true}, {rawPath: true, rawQuery: true}, {unsignedPayload: true}}
+
+// canonicalize sets s.text to the canonical request and s.toSign to the string to sign.
+func (s *scratch) canonicalize(r *Request, c *claim, d dialect) {
+	s.text = appendStrings(s.text[:0], r.Method, "\n")
+	if d.rawPath {
+		s.text = append(s.text, r.RawPath...)
+	} else {
+		s.text = appendEscaped(s.text, r.Path, true)
+	}
+	s.text = append(s.text, '\n')
+	if d.rawQuery {
+		_, query, _ := bytes.Cut(r.Header.RequestURI(), []byte("?"))
+		s.text = append(s.text, bytes.TrimSuffix(query, []byte("&"+signatureParam+"="+c.signature))...)
+	} else {
+		s.appendQuery(r.Query, c.presigned)
+	}
+	s.text = append(s.text, '\n')
+	for name := range strings.SplitSeq(c.headers, ";") {
+		s.appendHeader(name)
+	}
+	payloadHash := c.payloadHash
+	if d.unsignedPayload && c.presigned {
+		payloadHash = unsignedPayload
+	}
+	s.text = appendStrings(s.text, "\n", c.headers, "\n", payloadHash)
+	sum := sha256.Sum256(s.text)
+	s.toSign = hex.AppendEncode(appendStrings(s.toSign[:0], algorithm, "\n", c.timestamp, "\n", c.scope, "\n"), sum[:])
+}
+
+func (s *scratch) appendQuery(query []Param, presigned bool) {
+	s.query = s.query[:0]
+	for _, p := range query {
+		if !presigned || p.Name != signatureParam {
+			s.query = append(s.query, p)
+		}
+	}
+	slices.SortFunc(s.query, func(a, b Param) int {
+		return cmp.Or(compareEscaped(a.Name, b.Name), compareEscaped(a.Value, b.Value))
+	})
+	for i, p := range s.query {
+		if i > 0 {
+			s.text = append(s.text, '&')
+		}
+		s.text = appendEscaped(append(appendEscaped(s.text, p.Name, false), '='), p.Value, false)
+	}
+}
+
+func (s *scratch) appendHeader(name string) {
+	text, found := appendStrings(s.text, name, ":"), s.named(name)
+	if name == "expect" && len(found) == 0 { // proxies drop it, and it has only one value
+		text = append(text, "100-continue"...)
+	}
+	for i, h := range found {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = appendCollapsed(text, h.value)
+	}
+	s.text = append(text, '\n')
+}
+
+// appendCollapsed appends a value without outer spaces and tabs, and with each inner run of them as one space.
+func appendCollapsed(text []byte, value string) []byte {
+	for value = strings.Trim(value, " \t"); ; {
+		end := strings.IndexAny(value, " \t")
+		if end < 0 {
+			return append(text, value...)
+		}
+		text, value = appendStrings(text, value[:end], " "), strings.TrimLeft(value[end:], " \t")
+	}
+}
+
+func unreserved(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
+		c == '-' || c == '.' || c == '_' || c == '~'
+}
+
+func appendEscaped(text []byte, value string, keepSlash bool) []byte {
+	const digits = "0123456789ABCDEF"
+	for i := range len(value) {
+		if c := value[i]; unreserved(c) || keepSlash && c == '/' {
+			text = append(text, c)
+		} else {
+			text = append(text, '%', digits[c>>4], digits[c&15])
+		}
+	}
+	return text
+}
+
+// compareEscaped orders two strings as their escaped forms. A percent sign sorts before each unreserved character.
+func compareEscaped(a, b string) int {
+	for i := range min(len(a), len(b)) {
+		switch x, y := a[i], b[i]; {
+		case x == y:
+		case unreserved(x) == unreserved(y):
+			return cmp.Compare(x, y)
+		case unreserved(x):
+			return 1
+		default:
+			return -1
+		}
+	}
+	return cmp.Compare(len(a), len(b))
+}

@@ -1,0 +1,97 @@
+package signature
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"tiercel/httpapi/s3/s3err"
+)
+
+const amzPrefix = "x-amz-"
+
+// scratch is the reusable memory of one verification.
+type scratch struct {
+	headers      []header // sorted by name; repeated headers keep their order
+	query        []Param
+	ends         []int
+	text, toSign []byte
+}
+
+type header struct {
+	name, value string // the name is in lower case
+	signed      bool
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
+// newScratch indexes the headers of a request, so that a lookup does not scan all of them.
+func newScratch(r *Request) *scratch {
+	s, _ := scratches.Get().(*scratch)
+	s.text, s.ends = s.text[:0], s.ends[:0]
+	for name, value := range r.Header.All() {
+		for _, c := range name {
+			if 'A' <= c && c <= 'Z' {
+				c += 'a' - 'A'
+			}
+			s.text = append(s.text, c)
+		}
+		s.ends = append(s.ends, len(s.text), len(s.text)+len(value))
+		s.text = append(s.text, value...)
+	}
+	all, start := string(s.text), 0
+	s.headers = append(s.headers[:0], header{name: "host", value: r.Host})
+	for i := 0; i < len(s.ends); i += 2 {
+		if name := all[start:s.ends[i]]; name != "host" {
+			s.headers = append(s.headers, header{name: name, value: all[s.ends[i]:s.ends[i+1]]})
+		}
+		start = s.ends[i+1]
+	}
+	s.sortHeaders()
+	return s
+}
+
+func (s *scratch) release() { scratches.Put(s) }
+
+func (s *scratch) sortHeaders() {
+	slices.SortStableFunc(s.headers, func(a, b header) int { return strings.Compare(a.name, b.name) })
+}
+
+// named returns all headers that have a name.
+func (s *scratch) named(name string) []header {
+	first, _ := slices.BinarySearchFunc(s.headers, name, func(h header, name string) int {
+		return strings.Compare(h.name, name)
+	})
+	end := first
+	for end < len(s.headers) && s.headers[end].name == name {
+		end++
+	}
+	return s.headers[first:end]
+}
+
+// header returns the first value of a header, or "".
+func (s *scratch) header(name string) string {
+	if found := s.named(name); len(found) > 0 {
+		return found[0].value
+	}
+	return ""
+}
+
+// checkRepeats rejects a repeated x-amz-* header that is not a list. A signature joins repeats with commas, so an
+// attacker could otherwise shorten a signed value, such as the source of a copy, by splitting it at a comma.
+func (s *scratch) checkRepeats() error {
+	for i, h := range s.headers[1:] {
+		if h.name == s.headers[i].name && strings.HasPrefix(h.name, amzPrefix) &&
+			!strings.HasPrefix(h.name, "x-amz-meta-") && !strings.HasSuffix(h.name, "-object-attributes") {
+			return s3err.InvalidArgument(h.name, h.value, "The header must not be repeated.")
+		}
+	}
+	return nil
+}
+
+func appendStrings(text []byte, parts ...string) []byte {
+	for _, part := range parts {
+		text = append(text, part...)
+	}
+	return text
+}
