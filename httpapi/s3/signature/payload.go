@@ -50,7 +50,8 @@ func checkPayloadHash(value string) error {
 		return nil
 	}
 	return s3err.InvalidArgument(hashHeader, value, "%s must be %s, %s, %s, %s, %s, %s or a valid sha256 value.",
-		hashHeader, unsignedPayload, unsignedWithTrailer, signedChunks, signedWithTrailer, ecdsaChunks, ecdsaWithTrailer)
+		hashHeader, unsignedPayload, unsignedWithTrailer, signedChunks, signedWithTrailer, ecdsaChunks,
+		ecdsaWithTrailer)
 }
 
 // OpenPayload returns the content of a body without reading it. s is nil for an anonymous request.

@@ -62,7 +62,8 @@ func (v *Verifier) verifyV2(r *Request, s *scratch, access, signature, date stri
 	if err := s.addQueryHeaders(r.Query); err != nil {
 		return nil, err
 	}
-	s.text = appendStrings(s.text[:0], r.Method, "\n", s.header("content-md5"), "\n", s.header("content-type"), "\n", date)
+	s.text = appendStrings(s.text[:0], r.Method, "\n", s.header("content-md5"), "\n", s.header("content-type"),
+		"\n", date)
 	for i, h := range s.headers {
 		switch {
 		case !strings.HasPrefix(h.name, amzPrefix):
