@@ -78,16 +78,33 @@ func (v *Verifier) verifyV2(r *Request, s *scratch, access, signature, date stri
 		s.text = appendStrings(s.text, "/", r.HostBucket)
 	}
 	s.text = append(s.text, r.RawPath...)
-	if r.HostBucket == "" && len(r.Path) > 1 && !strings.Contains(r.Path[1:], "/") { // boto3 sends /b and signs /b/
-		s.toSign = appendStrings(append(s.toSign[:0], s.text...), "/", subresources)
-		if signsV2(secret, s.toSign, signature) {
+	for _, ending := range v.endingsV2(r, subresources) {
+		if s.toSign = append(append(s.toSign[:0], s.text...), ending...); signsV2(secret, s.toSign, signature) {
 			return &Signed{AccessKey: access}, nil
 		}
 	}
-	if s.text = append(s.text, subresources...); !signsV2(secret, s.text, signature) {
-		return nil, mismatch(access, signature, s.text)
+	return nil, mismatch(access, signature, append(s.text, subresources...))
+}
+
+// endingsV2 returns the texts that a client may sign after the path. Each covers all subresources.
+func (v *Verifier) endingsV2(r *Request, subresources string) []string {
+	endings := []string{subresources}
+	if r.HostBucket == "" && len(r.Path) > 1 && !strings.Contains(r.Path[1:], "/") { // boto3 sends /b and signs /b/
+		endings = append(endings, "/"+subresources)
 	}
-	return &Signed{AccessKey: access}, nil
+	if len(r.Query) == 0 {
+		return endings
+	}
+	// Some versions of boto3 sign the first parameter as a part of the path, and again if they know it: /b?acl?acl.
+	operation := "?" + r.Query[0].Name
+	switch first := r.Query[0]; {
+	case first == Param{"list-type", "2"}:
+		operation += "=2"
+	case first.Value != "" || !v.Subresource(first.Name):
+		return endings
+	}
+	others, _ := v.subresourcesV2(r.Query[1:]) // the whole query had no error
+	return append(endings, operation+subresources, operation+others)
 }
 
 func signsV2(secret string, text []byte, signature string) bool {
