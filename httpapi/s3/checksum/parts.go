@@ -35,7 +35,8 @@ func (a Algorithm) Composite(parts []Part) (string, error) {
 // polynomials modulo the CRC's own.
 func (a Algorithm) Combine(parts []Part) (string, error) {
 	if !a.Combinable() {
-		return "", s3err.InvalidRequest("The FULL_OBJECT checksum type cannot be used with the %s checksum algorithm.", a)
+		return "", s3err.InvalidRequest(
+			"The FULL_OBJECT checksum type cannot be used with the %s checksum algorithm.", a)
 	}
 	size := algorithms[a].bytes
 	m := modulus{polynomial: algorithms[a].polynomial, one: 1 << (8*size - 1)}

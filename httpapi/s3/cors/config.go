@@ -57,7 +57,8 @@ func (r *rule) check() error {
 	}
 	for _, method := range r.Methods {
 		if !slices.Contains(methods, method) {
-			return s3err.InvalidRequest("Found unsupported HTTP method in CORS config. Unsupported method is %s", method)
+			return s3err.InvalidRequest(
+				"Found unsupported HTTP method in CORS config. Unsupported method is %s", method)
 		}
 	}
 	for _, name := range slices.Concat(r.Headers, r.Exposed) {

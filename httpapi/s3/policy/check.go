@@ -66,7 +66,8 @@ func (s *statement) check(v Vocabulary, bucket string) error {
 			return malformed("Conditions do not apply to combination of actions and resources in statement")
 		}
 		if onObjects && strings.HasPrefix(action.text, "s3:*") {
-			onBucket = false // s3:*Object* is meant for objects, although it matches s3:GetBucketObjectLockConfiguration
+			// s3:*Object* is meant for objects, although it matches s3:GetBucketObjectLockConfiguration.
+			onBucket = false
 		}
 		if applies := onBucket && hasBucket || onObjects && hasObjects; !applies {
 			return malformed("Action does not apply to any resource(s) in statement")
