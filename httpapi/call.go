@@ -37,6 +37,7 @@ type call struct {
 	scratch     []byte
 	digests     []digest   // of the body, as the headers say
 	body        *body      // nil until a handler reads it
+	reserved    share      // for a body that another protocol buffers
 	streaming   bool       // a body stream will record the end of the request
 	withdrawn   bool       // only an Expect check; the handler records the request
 	longPath    bool       // only a file that S3 has stored can have the path
@@ -48,16 +49,19 @@ var calls = sync.Pool{New: func() any { return new(call) }}
 
 // handle makes a fasthttp handler of a route.
 func (s *Server) handle(rt *route) fasthttp.RequestHandler {
-	return func(ctx *fasthttp.RequestCtx) {
-		c := s.begin(ctx, rt)
-		defer c.end()
-		err := c.check()
-		if err == nil {
-			err = rt.serve(c)
-		}
-		if err != nil {
-			c.fail(err)
-		}
+	return func(ctx *fasthttp.RequestCtx) { s.serve(ctx, rt) }
+}
+
+// serve answers a request.
+func (s *Server) serve(ctx *fasthttp.RequestCtx, rt *route) {
+	c := s.begin(ctx, rt)
+	defer c.end()
+	err := c.check()
+	if err == nil {
+		err = rt.serve(c)
+	}
+	if err != nil {
+		c.fail(err)
 	}
 }
 
@@ -89,6 +93,9 @@ func (c *call) end() {
 			Code: model.CodeInternal, Message: "internal error; the log of this node says more under the request id",
 		})
 	}
+	if c.route.protocol != nil {
+		c.endProtocol()
+	}
 	if !c.withdrawn {
 		c.s.traffic.ofRoute(c.route).answered(c.ctx.Response.StatusCode(), c.start)
 		c.ctx.Response.Header.SetCanonical(headerRequestID, c.id)
@@ -106,6 +113,17 @@ func (c *call) end() {
 	c.ctx, c.conn, c.route, c.path, c.query, c.who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.digests, c.body, c.longPath = nil, nil, false
 	calls.Put(c)
+}
+
+// endProtocol does for another protocol what the handlers of the REST API do themselves.
+func (c *call) endProtocol() {
+	if c.body != nil {
+		c.body.close()
+	}
+	if c.reserved.of != nil {
+		c.reserved.close()
+	}
+	c.route.metrics.countXMLError(&c.ctx.Response)
 }
 
 // leaveBody prepares for a body that was not read to its end. The answer must arrive although
@@ -127,18 +145,15 @@ func (c *call) leaveBody() {
 
 // check validates and authorizes a request. A request whose framing is in doubt ends its connection.
 func (c *call) check() error {
-	err := c.h.scan(c.ctx.Request.Header.RawHeaders())
+	err := c.h.scan(c.ctx.Request.Header.RawHeaders(), c.route.protocol != nil)
 	if saneRequestID(c.h.requestID) {
 		c.id = append(c.idBuf[:0], c.h.requestID...)
 	}
 	if err == nil {
 		err = c.h.checkVersion(c.ctx.Request.Header.Protocol())
 	}
-	if err == nil {
-		c.path, c.query, err = splitTarget(c.ctx.Request.Header.RequestURI())
-	}
-	if err == nil && !bytes.Equal(c.path, c.ctx.URI().PathOriginal()) {
-		err = badTarget("the request target can be read in two ways; begin it with a single %q", "/")
+	if err == nil && c.route.protocol == nil {
+		err = c.readTarget()
 	}
 	if err != nil {
 		c.closeAfter()
@@ -148,7 +163,22 @@ func (c *call) check() error {
 		return model.Errorf(model.CodeOverloaded, "admit request",
 			"%d requests are under way, as many as are allowed; try again", c.s.cfg.MaxRequests)
 	}
+	if c.route.protocol != nil { // it authorizes by itself
+		if err := c.s.checkOrigin(c.ctx, localPage); err != nil {
+			return c.refuse(err, "permission_denied")
+		}
+		return nil
+	}
 	return c.authorize()
+}
+
+// readTarget sets c.path and c.query.
+func (c *call) readTarget() (err error) {
+	c.path, c.query, err = splitTarget(c.ctx.Request.Header.RequestURI())
+	if err == nil && !bytes.Equal(c.path, c.ctx.URI().PathOriginal()) {
+		err = badTarget("the request target can be read in two ways; begin it with a single %q", "/")
+	}
+	return err
 }
 
 // closeAfter ends the connection after this answer, which is given time to arrive.
@@ -161,6 +191,12 @@ func (c *call) closeAfter() {
 
 // fail answers with an error.
 func (c *call) fail(err error) {
+	if p := c.route.protocol; p != nil {
+		if err != errAnswered {
+			p.Reject(&c.ctx.Response, string(c.id), clientError(err))
+		}
+		return
+	}
 	if c.longPath && model.CodeOf(err) == model.CodeNotFound {
 		err = badTarget("the path has more than the %d bytes that are allowed, and no S3 object has it",
 			model.MaxPathBytes)

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
+
+	"tiercel/httpapi/pipeline"
 )
 
 func TestDashboard_IsAtMost150KBCompressed(t *testing.T) {
@@ -50,8 +52,8 @@ func TestOrigin_OtherSitesCannotChangeANodeWithoutTokens(t *testing.T) {
 func TestOrigin_OtherSitesCannotUseTheWellKnownS3Key(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	refuse := func(r *fasthttp.Response, _ error) { r.SetStatusCode(403) }
-	go inMemory(t, Config{}).server.ServeProtocol(ln, "s3", func(*fasthttp.RequestCtx) {}, refuse)
+	nothing := otherProtocol(func(*fasthttp.RequestCtx, pipeline.Request) {})
+	go inMemory(t, Config{}).server.ServeProtocol(ln, "s3", nothing)
 	for origin, want := range map[string]int{"": 200, "http://localhost:3000": 200, "https://evil.example": 403} {
 		req, err := http.NewRequest("POST", "http://"+ln.Addr().String()+"/bucket", nil)
 		require.NoError(t, err)

@@ -185,7 +185,7 @@ func FuzzHeaders(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var h headers
-		if refused(t, h.scan(raw)) {
+		if refused(t, h.scan(raw, false)) {
 			return
 		}
 		require.False(t, h.contentLength != nil && h.transferEncoding != nil)

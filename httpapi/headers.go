@@ -37,8 +37,9 @@ func (h *headers) reset() { *h = headers{meta: h.meta[:0]} }
 
 // scan reads a raw header block (from after the request line to the empty line) more strictly than fasthttp does: a
 // bare LF or CR, a folded line, a space in a name, a control character in a value, or framing that two readers could
-// understand differently is refused. This prevents request smuggling. h keeps slices of raw.
-func (h *headers) scan(raw []byte) error {
+// understand differently is refused. This prevents request smuggling. h keeps slices of raw; with framingOnly,
+// only those that frame the body.
+func (h *headers) scan(raw []byte, framingOnly bool) error {
 	h.reset()
 	for lines := 0; len(raw) > 0; lines++ {
 		end := bytes.IndexByte(raw, '\n')
@@ -50,12 +51,15 @@ func (h *headers) scan(raw []byte) error {
 		if len(line) == 0 {
 			break
 		}
-		if lines == maxHeaderLines {
+		if lines == maxHeaderLines && !framingOnly {
 			return badHeader("the request has more than %d header fields", maxHeaderLines)
 		}
 		name, value, err := cutField(line)
 		if err != nil {
 			return err
+		}
+		if framingOnly && !equalFold(name, "content-length") && !equalFold(name, "transfer-encoding") {
+			continue
 		}
 		if err := h.take(name, value); err != nil {
 			return err

@@ -14,10 +14,13 @@ import (
 
 func TestMetrics_CountingARequestAllocatesNothing(t *testing.T) {
 	m := newMetrics(prometheus.NewRegistry())
-	s3 := m.forProtocol("s3")
+	s3 := m.route("s3", "GET")
 	var ctx fasthttp.RequestCtx
 	ctx.Error("<Error><Code>NoSuchKey</Code></Error>", 404)
-	assert.Zero(t, testing.AllocsPerRun(999, func() { s3[methodIndex(&ctx)].observeProtocol(&ctx, time.Second) }))
+	assert.Zero(t, testing.AllocsPerRun(999, func() {
+		s3.observe(404, time.Second)
+		s3.countXMLError(&ctx.Response)
+	}))
 	assert.Equal(t, 1000.0, valueOf(m.errors.WithLabelValues("s3", "GET", "NoSuchKey")))
 }
 

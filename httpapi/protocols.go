@@ -2,51 +2,51 @@ package httpapi
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"slices"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/pipeline"
 )
 
-// Refusal writes an error in the form of another protocol.
-type Refusal func(*fasthttp.Response, error)
-
 // ServeProtocol accepts connections on ln for another protocol, as Serve does for ours, with the same limits on
-// connections, requests and slow clients, and with the same TLS. handler answers every request; name is its route in
-// the metrics. refusal answers requests that are malformed or beyond a limit.
-func (s *Server) ServeProtocol(ln net.Listener, name string, handler fasthttp.RequestHandler, refusal Refusal) error {
+// connections, requests and slow clients, and with the same TLS. name is the protocol's route in the metrics.
+func (s *Server) ServeProtocol(ln net.Listener, name string, p pipeline.Protocol) error {
 	own := newListener(ln, &s.cfg, s.met, func() []byte {
 		var response fasthttp.Response
-		refusal(&response,
+		p.Reject(&response, string(s.appendRequestID(nil)),
 			model.Errorf(model.CodeOverloaded, "accept", "too many connections are open; try again later"))
 		response.SetConnectionClose()
 		return []byte(response.String())
 	})
-	metrics := s.met.forProtocol(name)
 	front := net.Listener(own)
 	if s.cfg.TLS != nil {
 		front = &secretListener{own, s}
 	}
+	routes := s.protocolRoutes(name, p)
 	server := &fasthttp.Server{
-		Name: s.http.Name, Handler: s.traced(name, s.wrapProtocol(metrics, handler, refusal)),
-		HeaderReceived: s.headerReceived, Logger: s.http.Logger,
+		Name: s.http.Name, HeaderReceived: s.headerReceived, Logger: s.http.Logger,
+		Handler:       s.traced(name, func(ctx *fasthttp.RequestCtx) { s.serve(ctx, routes[methodIndex(ctx)]) }),
+		ExpectHandler: func(ctx *fasthttp.RequestCtx) int { return s.expectOn(ctx, routes[methodIndex(ctx)]) },
+		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
+			if e := unreadable(ctx, err); e != nil {
+				p.Reject(&ctx.Response, string(s.appendRequestID(nil)), e)
+				routes[0].metrics.observe(ctx.Response.StatusCode(), 0) // its method is not known
+				routes[0].metrics.countXMLError(&ctx.Response)
+			}
+		},
 		StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true,
 		ReadBufferSize: s.http.ReadBufferSize, WriteBufferSize: s.http.WriteBufferSize, ReadTimeout: s.http.ReadTimeout,
 		IdleTimeout:        s.http.IdleTimeout,
 		MaxRequestsPerConn: s.http.MaxRequestsPerConn, Concurrency: s.http.Concurrency, NoDefaultContentType: true,
-		CloseOnShutdown: true, SecureErrorLogMessage: true,
-		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
-			if e := unreadable(ctx, err); e != nil {
-				refusal(&ctx.Response, e)
-				metrics[0].observeProtocol(ctx, 0) // its method is not known
-			}
-		},
+		CloseOnShutdown: true, SecureErrorLogMessage: true, LazyRequestTime: true,
 	}
 	s.mu.Lock()
 	if s.stopped {
@@ -61,51 +61,69 @@ func (s *Server) ServeProtocol(ln net.Listener, name string, handler fasthttp.Re
 	return nil
 }
 
-// framingUnknown disables the check for excessive framing. Only the other protocol's handler could tell framing from
-// content.
-const framingUnknown = 1 << 50
+// errAnswered is returned for a request whose rejection another protocol has already written.
+var errAnswered = errors.New("the protocol has written its response")
 
-// wrapProtocol wraps another protocol's handler with this server's metrics, request limit and body timeouts.
-func (s *Server) wrapProtocol(
-	metrics *protocolMetrics, handler fasthttp.RequestHandler, refusal Refusal,
-) fasthttp.RequestHandler {
-	return func(ctx *fasthttp.RequestCtx) {
-		start := time.Now()
-		defer s.closeIfStopping(ctx)
-		defer func() { metrics[methodIndex(ctx)].observeProtocol(ctx, time.Since(start)) }()
-		counter := s.traffic.ofS3(ctx)
-		defer func() { counter.answered(ctx.Response.StatusCode(), start) }()
-		if c := connOf(ctx.Conn()); c != nil {
-			c.meter.begin(counter)
-			announced := ctx.Request.Header.ContentLength() // -1: chunked
-			c.beginResponse()
-			c.beginBody()
-			c.taken = framingUnknown
-			defer func() {
-				c.endBody()
-				// An error must arrive although the client may still be sending its body.
-				unread := ctx.Response.StatusCode() >= fasthttp.StatusBadRequest && (announced > 0 || announced == -1)
-				c.linger.Store(unread)
-				if unread && announced == -1 {
-					ctx.SetConnectionClose()
-				}
-			}()
-		}
-		defer s.inFlight.Add(-1)
-		if s.inFlight.Add(1) > int64(s.cfg.MaxRequests) {
-			refusal(&ctx.Response,
-				model.Errorf(model.CodeOverloaded, "admit request", "too many requests are under way"))
-			ctx.SetConnectionClose()
-			return
-		}
-		if err := s.checkOrigin(ctx, localPage); err != nil {
-			s.CountRefusal(model.CodePermissionDenied)
-			refusal(&ctx.Response, err)
-			ctx.SetConnectionClose()
-			return
-		}
-		handler(ctx)
+// protocolRoutes returns a route of p for each of knownMethods.
+func (s *Server) protocolRoutes(name string, p pipeline.Protocol) (routes [len(knownMethods)]*route) {
+	serve := func(c *call) error {
+		p.Serve(c.ctx, (*request)(c))
+		return nil
 	}
+	expect := func(c *call) error {
+		if !p.Expect(c.ctx, (*request)(c)) {
+			return errAnswered
+		}
+		return nil
+	}
+	for i, method := range knownMethods {
+		routes[i] = &route{
+			method: method, pattern: name, protocol: p, serve: serve, expect: expect, limited: true,
+			metrics: s.met.route(name, method),
+		}
+	}
+	return routes
+}
+
+// request is a call as another protocol sees it.
+type request call
+
+// ID implements pipeline.Request.
+func (r *request) ID() string { return string(r.id) }
+
+// Context implements pipeline.Request.
+func (r *request) Context() context.Context { return (*call)(r).base() }
+
+// Admit implements pipeline.Request.
+func (r *request) Admit(pipeline.Caller) error { return nil }
+
+// Reserve implements pipeline.Request.
+func (r *request) Reserve(bytes int64) error {
+	r.reserved.of = &r.s.batches
+	return r.reserved.take(bytes)
+}
+
+// Body implements pipeline.Request.
+func (r *request) Body() io.Reader {
+	if r.body == nil {
+		size := int64(r.ctx.Request.Header.ContentLength())
+		if size < -1 { // neither a length nor chunks
+			size = 0
+		}
+		(*call)(r).openBody(size)
+	}
+	return codedBody{r.body}
+}
+
+// codedBody is a body whose errors are *model.Error.
+type codedBody struct{ *body }
+
+func (b codedBody) Read(p []byte) (int, error) {
+	n, err := b.body.Read(p)
+	if err != nil && err != io.EOF && err != errBodyClosed {
+		err = b.fault("")
+	}
+	return n, err
 }
 
 // CountRefusal counts a request of another protocol that was refused as unauthenticated or permission_denied.
@@ -116,28 +134,16 @@ func (s *Server) CountRefusal(reason model.Code) {
 // knownMethods bounds the label method. The first stands for all that are not listed.
 var knownMethods = [...]string{"any", "GET", "PUT", "HEAD", "POST", "DELETE"}
 
-// protocolMetrics are the metrics of another protocol, by method.
-type protocolMetrics [len(knownMethods)]*routeMetrics
-
-func (m *httpMetrics) forProtocol(name string) *protocolMetrics {
-	var b protocolMetrics
-	for i, method := range knownMethods {
-		b[i] = m.route(name, method)
-	}
-	return &b
-}
-
 func methodIndex(ctx *fasthttp.RequestCtx) int {
 	return max(0, slices.Index(knownMethods[:], string(ctx.Method())))
 }
 
-// observeProtocol counts one answered request, and the code of its error if that is XML as in S3.
-func (r *routeMetrics) observeProtocol(ctx *fasthttp.RequestCtx, took time.Duration) {
-	r.observe(ctx.Response.StatusCode(), took)
-	if ctx.Response.StatusCode() < fasthttp.StatusBadRequest || ctx.Response.IsBodyStream() {
+// countXMLError counts the code of an error response that is XML, as in S3.
+func (r *routeMetrics) countXMLError(response *fasthttp.Response) {
+	if response.StatusCode() < fasthttp.StatusBadRequest || response.IsBodyStream() {
 		return
 	}
-	_, rest, _ := bytes.Cut(ctx.Response.Body(), []byte("<Code>"))
+	_, rest, _ := bytes.Cut(response.Body(), []byte("<Code>"))
 	if code, _, ok := bytes.Cut(rest, []byte("</Code>")); ok {
 		r.countError(string(code))
 	}

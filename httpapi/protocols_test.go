@@ -13,6 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/pipeline"
 )
 
 // besideTCP serves another protocol, which reads the body of /read and refuses everything else.
@@ -22,17 +23,43 @@ func besideTCP(t *testing.T, cfg Config) *world {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	w.dial = func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
-	go w.server.ServeProtocol(ln, "other", func(ctx *fasthttp.RequestCtx) {
+	go w.server.ServeProtocol(ln, "other", otherProtocol(func(ctx *fasthttp.RequestCtx, r pipeline.Request) {
 		if string(ctx.Path()) != "/read" {
 			ctx.Error("refused", 403)
-		} else if _, err := io.Copy(io.Discard, ctx.RequestBodyStream()); err != nil {
-			ctx.Error("cut", 400)
+		} else if _, err := io.Copy(io.Discard, r.Body()); err != nil {
+			ctx.Error(string(model.CodeOf(err)), 400)
 		}
-	}, func(response *fasthttp.Response, err error) {
-		response.SetStatusCode(400)
-		response.SetBodyString(string(model.CodeOf(err)))
-	})
+	}))
 	return w
+}
+
+// otherProtocol is a protocol whose errors are their codes.
+type otherProtocol func(*fasthttp.RequestCtx, pipeline.Request)
+
+func (p otherProtocol) Serve(ctx *fasthttp.RequestCtx, r pipeline.Request) { p(ctx, r) }
+
+func (otherProtocol) Expect(ctx *fasthttp.RequestCtx, _ pipeline.Request) bool {
+	if string(ctx.Path()) != "/read" {
+		ctx.Error("not expected", 403)
+	}
+	return string(ctx.Path()) == "/read"
+}
+
+func (otherProtocol) Reject(response *fasthttp.Response, _ string, err error) {
+	response.SetStatusCode(statuses[model.CodeOf(err)].status)
+	response.SetBodyString(string(model.CodeOf(err)))
+}
+
+func TestBeside_ChecksFramingAndExpectations(t *testing.T) {
+	w := besideTCP(t, Config{})
+	for request, want := range map[string]string{
+		"PUT //a//b HTTP/1.1\r\nHost: h\r\nContent-Type: a\r\nContent-Type: b\r\n\r\n":   "refused",
+		"PUT /read HTTP/1.1\r\nHost: h\r\nA: b\r\n c\r\n\r\n":                            "invalid_argument",
+		"PUT / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n": "not expected",
+		"PUT /read HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n":       "invalid_argument",
+	} {
+		assert.Equal(t, want, string(w.raw(request).body), request)
+	}
 }
 
 var halfABody = "PUT /read HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\n" + strings.Repeat("a", 50_000)

@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/pipeline"
 	"tiercel/messages"
 )
 
@@ -23,6 +24,7 @@ type route struct {
 	expect          func(*call) error // validates a request before 100 Continue; may be nil
 	limited         bool              // counts against MaxRequests: all but the probes
 	metrics         *routeMetrics
+	protocol        pipeline.Protocol // nil for the REST API
 }
 
 // declaration says what is served at a path, and who may call it.

@@ -172,9 +172,13 @@ func (s *Server) connections() (n int64) {
 
 // expect validates a request that waits for 100 Continue, so that a refusal comes before its body. It returns the
 // status, which is 100 to go on. The server sends the response that is set here with it.
-func (s *Server) expect(ctx *fasthttp.RequestCtx) (status int) {
+func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
+	return s.expectOn(ctx, s.routeOf(string(ctx.Method()), ctx.URI().PathOriginal()))
+}
+
+// expectOn is expect for a known route.
+func (s *Server) expectOn(ctx *fasthttp.RequestCtx, rt *route) (status int) {
 	status = fasthttp.StatusInternalServerError // in case of a panic
-	rt := s.routeOf(string(ctx.Method()), ctx.URI().PathOriginal())
 	c := s.begin(ctx, rt)
 	defer c.end()
 	err := c.check()

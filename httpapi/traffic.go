@@ -16,6 +16,12 @@ type traffic [history.RequestKinds]requestCounter
 
 // ofRoute returns the counter of a route, or nil if the route is not about files.
 func (t *traffic) ofRoute(rt *route) *requestCounter {
+	if rt.protocol != nil {
+		if rt.method == "GET" || rt.method == "HEAD" || rt.method == knownMethods[0] { // the last includes OPTIONS
+			return &t[history.S3Reads]
+		}
+		return &t[history.S3Writes]
+	}
 	switch rt.needs {
 	case needRead:
 		return &t[history.RESTReads]
@@ -23,13 +29,6 @@ func (t *traffic) ofRoute(rt *route) *requestCounter {
 		return &t[history.RESTWrites]
 	}
 	return nil
-}
-
-func (t *traffic) ofS3(ctx *fasthttp.RequestCtx) *requestCounter {
-	if ctx.IsGet() || ctx.IsHead() || ctx.IsOptions() {
-		return &t[history.S3Reads]
-	}
-	return &t[history.S3Writes]
 }
 
 // TakeTraffic returns the requests about files since the last call, by history.RequestKind.

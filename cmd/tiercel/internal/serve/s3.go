@@ -6,10 +6,13 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi"
+	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3"
 )
 
@@ -58,13 +61,30 @@ func (s *serving) serveS3() error {
 		keys = s.secrets.tokens
 	}
 	handler, err := s3.New(s3.Config{
-		Store: s.s3Store(), Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
+		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
 	})
 	if err != nil {
 		return err
 	}
-	return s.http.ServeProtocol(s.s3, "s3", handler, s3.Refuse)
+	return s.http.ServeProtocol(s.s3, "s3", oldS3(handler))
 }
+
+// oldS3 adapts the handler that is based on versitygw.
+type oldS3 fasthttp.RequestHandler
+
+// Serve implements pipeline.Protocol.
+func (h oldS3) Serve(ctx *fasthttp.RequestCtx, r pipeline.Request) {
+	if size := ctx.Request.Header.ContentLength(); size > 0 || size == -1 {
+		ctx.Request.SetBodyStream(r.Body(), size)
+	}
+	h(ctx)
+}
+
+// Expect implements pipeline.Protocol.
+func (oldS3) Expect(*fasthttp.RequestCtx, pipeline.Request) bool { return true }
+
+// Reject implements pipeline.Protocol.
+func (oldS3) Reject(response *fasthttp.Response, _ string, err error) { s3.Refuse(response, err) }
 
 // refusedS3 counts and audits a request that failed authentication or authorization.
 func (s *serving) refusedS3(name, method, path, from, code string) {

@@ -2,14 +2,11 @@ package serve
 
 import (
 	"context"
-	"io"
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/s3"
 	"tiercel/internal/traces"
 	"tiercel/internal/version"
-	"tiercel/messages"
 )
 
 // lastSpansTimeout is how long a receiver of traces may delay the end of the process.
@@ -33,31 +30,4 @@ func (s *serving) openTraces(node model.NodeID) error {
 		}
 	}
 	return nil
-}
-
-func (s *serving) s3Store() s3.Store {
-	if s.tracer == nil {
-		return s.client
-	}
-	return tracedStore{s.client}
-}
-
-// tracedStore copies the span out of an S3 request's context for the calls that go on in other goroutines. That
-// context belongs to fasthttp, which reuses it for the next request.
-type tracedStore struct{ s3.Store }
-
-func withOwnSpan(ctx context.Context) context.Context {
-	return context.WithValue(ctx, traces.Key{}, ctx.Value(traces.Key{}))
-}
-
-// Put implements s3.Store.
-func (t tracedStore) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
-	return t.Store.Put(withOwnSpan(ctx), req)
-}
-
-// Content implements s3.Store.
-func (t tracedStore) Content(
-	ctx context.Context, tenant, path string, row *messages.FileRow, from, length uint64,
-) (io.ReadCloser, error) {
-	return t.Store.Content(withOwnSpan(ctx), tenant, path, row, from, length)
 }
