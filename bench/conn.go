@@ -19,6 +19,7 @@ type conn struct {
 	addr    string
 	timeout time.Duration // of one request, whole
 	signer  *s3Signer     // nil: requests are not signed
+	header  string        // lines for every request
 	c       net.Conn
 	r       *bufio.Reader
 	out     []byte // request head, reused
@@ -104,6 +105,7 @@ func (c *conn) send(q request) error {
 	out := append(c.out[:0], q.method...)
 	out = append(append(append(out, ' '), q.path...), " HTTP/1.1\r\nHost: "...)
 	out = append(append(append(out, c.addr...), "\r\n"...), q.header...)
+	out = append(out, c.header...)
 	if c.signer != nil {
 		out = append(out, c.signer.header(c.addr, q)...)
 	}

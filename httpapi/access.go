@@ -41,9 +41,6 @@ var (
 // authorize identifies the caller, refuses a request that the caller's role does not allow, and sets the tenant. From
 // here on X-Tenant-ID is a tenant that the token allows, so no handler can use another one by mistake.
 func (c *call) authorize() error {
-	if err := c.s.checkOrigin(c.ctx, ownPage); err != nil {
-		return c.refuse(err, "permission_denied")
-	}
 	if c.route.needs.form {
 		if err := c.readForm(); err != nil {
 			return err
@@ -83,7 +80,10 @@ func (c *call) identify(tokens Tokens) (*model.Principal, error) {
 	var who *model.Principal
 	err := error(model.Errorf(model.CodeUnauthenticated, op, "the Authorization header must be \"Bearer <token>\""))
 	if equalFold(scheme, "bearer") {
-		who, err = tokens.Identify(string(trimOWS(secret)), c.start)
+		token := string(trimOWS(secret))
+		if who, err = tokens.Identify(token, c.start); err == nil {
+			c.recheck = tokenCheck(tokens, token, who)
+		}
 	}
 	if err != nil {
 		c.ctx.Response.Header.Set("WWW-Authenticate", `Bearer realm="tiercel", error="invalid_token"`)

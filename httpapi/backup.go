@@ -138,7 +138,6 @@ func (st *backupStream) Close() error {
 		st.s.cfg.Audit(*st.action)
 	}
 	st.route.metrics.observe(fasthttp.StatusOK, time.Since(st.start))
-	st.s.inFlight.Add(-1)
 	return nil
 }
 

@@ -59,8 +59,8 @@ func (c *call) postBatch() error {
 	ctx, cancel := c.context(c.putTime(req.size))
 	defer cancel()
 	b, part := c.openBody(req.size), credit.For(req.size)
-	a := &batchAnswer{id: append([]byte(nil), c.id...), spool: c.s.newSpool(part), onlyFailures: req.onlyFailures}
-	in := &batchBody{body: b, batch: req, answer: a, memory: share{of: &c.s.batches, part: part}}
+	a := &batchAnswer{id: append([]byte(nil), c.id...), spool: c.newSpool(part), onlyFailures: req.onlyFailures}
+	in := &batchBody{body: b, batch: req, answer: a, memory: c.share(part)}
 	defer in.memory.close()
 	if err = in.open(); err == nil {
 		err = c.s.gw.PutBatch(ctx, &model.BatchRequest{Tenant: req.tenant, Size: req.size, Next: in.next}, a.add)
@@ -331,7 +331,6 @@ func (h *heldAnswer) Close() error {
 	}
 	h.spool.close()
 	h.route.metrics.observe(h.status, time.Since(h.start))
-	h.s.inFlight.Add(-1)
 	return nil
 }
 

@@ -41,13 +41,13 @@ func (c *call) readFiles() error {
 	if err != nil {
 		return err
 	}
-	held := share{of: &c.s.batches, part: credit.Small} // a client may stall while it reads the answer
+	held := c.share(credit.Small) // a client may stall while it reads the answer
 	paths, ranges, err := c.readPaths(&held)
 	if err == nil {
 		err = held.take(2*crowdedPieceBytes + sendBytes)
 	}
 	st := &tarStream{s: c.s, tenant: tenant, paths: paths, held: held, route: c.route, start: c.start, id: string(c.id)}
-	st.base = c.base()
+	st.base, st.sharedBase = c.base(), c.withSpan(c.s.base)
 	st.ranges = ranges
 	if err == nil {
 		err = st.lookAhead()
@@ -124,7 +124,8 @@ func readGrowing(r io.Reader, limit int, g *growing) ([]byte, error) {
 
 // tarStream is the body of a POST /batch/read, made as the client takes it.
 type tarStream struct {
-	base context.Context // of the request
+	base       context.Context // of the request
+	sharedBase context.Context // for sharedTimeout: base without the revocation
 
 	s      *Server
 	tenant string
@@ -163,7 +164,7 @@ func (f *foundRow) unchecked() bool {
 
 // lookAhead asks for the next paths, all at once.
 func (st *tarStream) lookAhead() error {
-	if err := st.s.base.Err(); err != nil {
+	if err := st.base.Err(); err != nil {
 		return err
 	}
 	n := min(len(st.paths), statAhead)
@@ -271,7 +272,7 @@ func (st *tarStream) piece() error {
 }
 
 func (st *tarStream) read(src *source, from, to int64) ([]byte, error) {
-	ctx, cancel := st.s.gets.forRequest(st.s, st.base, time.Now(), st.s.cfg.RequestTimeout)
+	ctx, cancel := st.s.gets.forRequest(st.s, st.sharedBase, time.Now(), st.s.cfg.RequestTimeout)
 	defer cancel()
 	return src.read(ctx, from, to, int64(cap(*st.buf)), (*st.buf)[:0])
 }
@@ -303,7 +304,7 @@ func (st *tarStream) entry(f foundRow) error {
 		}
 		f.stat, f.err = st.stat(f.path)
 	}
-	if err := st.s.base.Err(); err != nil {
+	if err := st.base.Err(); err != nil {
 		return err // the node is stopping; do not report the other files as missing
 	}
 	h := &tar.Header{
@@ -348,6 +349,5 @@ func (st *tarStream) Close() error {
 	crowdedPieces.Put(st.buf)
 	st.held.close()
 	st.route.metrics.observe(fasthttp.StatusOK, time.Since(st.start))
-	st.s.inFlight.Add(-1)
 	return nil
 }

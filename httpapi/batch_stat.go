@@ -23,7 +23,7 @@ func (c *call) statFiles() error {
 	if err != nil {
 		return err
 	}
-	held := share{of: &c.s.batches, part: credit.Small}
+	held := c.share(credit.Small)
 	defer held.close()
 	paths, ranges, err := c.readPaths(&held)
 	if err != nil {

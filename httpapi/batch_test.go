@@ -346,7 +346,7 @@ func TestBatch_WhatNobodyCouldBeToldOfIsNotStored(t *testing.T) {
 func TestBatch_SmallOnesAreServedWhileLargeOnesHoldTheMemory(t *testing.T) {
 	w := inMemory(t, Config{BatchMemory: 16 << 20})
 	assert.False(t, w.server.cfg.Crowded())
-	stalled := share{of: &w.server.batches, part: credit.For(1 << 20)}
+	stalled := share{of: &w.server.batches, owner: model.DefaultTenant, part: credit.For(1 << 20)}
 	for piece := int64(1 << 20); piece > 0; piece /= 2 {
 		for stalled.take(piece) == nil {
 		}

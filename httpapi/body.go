@@ -49,6 +49,9 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, b.err
 	}
 	n, err := b.from.Read(p)
+	if b.conn != nil && b.conn.session.Revoked() != nil {
+		n, err = 0, b.conn.session.Revoked()
+	}
 	b.read += int64(n)
 	for _, d := range b.digest {
 		d.sum.Write(p[:n]) // never fails (package hash)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"strconv"
@@ -12,11 +13,12 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/admission"
 )
 
 // call is one request from begin to end:
 //
-//	begin ─▶ check (headers, target, limits) ─▶ handler ─▶ end
+//	begin ─▶ check (headers, target, host, authorize, admit) ─▶ handler ─▶ end
 //
 // A handler returns the error it wants answered, or has answered. Calls are
 // pooled: nothing may keep one, or what it holds, after end.
@@ -27,22 +29,26 @@ type call struct {
 	route *route
 	start time.Time
 
+	session *admission.Session // of the connection
+	owner   string             // whose share of the node the request counts against; set by admit
+	recheck admission.Check    // of its token; nil without one
+
 	params map[string]string // the query, if the route declares its parameters
 
-	h           headers
-	who         *model.Principal // the caller; nil before authorize, and if it is not known
-	path, query []byte           // of the target, as on the wire
-	id          []byte           // request id
-	idBuf       [maxRequestIDBytes]byte
-	scratch     []byte
-	digests     []digest   // of the body, as the headers say
-	body        *body      // nil until a handler reads it
-	reserved    share      // for a body that another protocol buffers
-	streaming   bool       // a body stream will record the end of the request
-	withdrawn   bool       // only an Expect check; the handler records the request
-	longPath    bool       // only a file that S3 has stored can have the path
-	auditBody   []byte     // the JSON body, for the audit log
-	failed      model.Code // of the error that was answered
+	h                             headers
+	who                           *model.Principal // the caller; nil before authorize, and if it is not known
+	path, query                   []byte           // of the target, as on the wire
+	id                            []byte           // request id
+	idBuf                         [maxRequestIDBytes]byte
+	scratch                       []byte
+	digests                       []digest   // of the body, as the headers say
+	body                          *body      // nil until a handler reads it
+	reserved, reservedAnonymously share      // for bodies that another protocol buffers
+	streaming                     bool       // a body stream will record the end of the request
+	withdrawn                     bool       // only an Expect check; the handler records the request
+	longPath                      bool       // only a file that S3 has stored can have the path
+	auditBody                     []byte     // the JSON body, for the audit log
+	failed                        model.Code // of the error that was answered
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
@@ -76,6 +82,9 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 		c.conn.beginResponse()
 		c.conn.linger.Store(false)
 		c.conn.meter.begin(s.traffic.ofRoute(rt))
+		c.session = &c.conn.session
+	} else {
+		c.session = new(admission.Session)
 	}
 	s.inFlight.Add(1)
 	return c
@@ -106,9 +115,11 @@ func (c *call) end() {
 		c.route.metrics.observe(c.ctx.Response.StatusCode(), time.Since(c.start))
 	}
 	c.audit()
-	if !c.streaming {
-		c.s.inFlight.Add(-1)
+	c.finish()
+	if c.session.Revoked() != nil {
+		c.closeAfter()
 	}
+	c.session, c.owner, c.recheck = nil, "", nil
 	c.h.reset()
 	c.ctx, c.conn, c.route, c.path, c.query, c.who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.digests, c.body, c.longPath = nil, nil, false
@@ -120,9 +131,9 @@ func (c *call) endProtocol() {
 	if c.body != nil {
 		c.body.close()
 	}
-	if c.reserved.of != nil {
-		c.reserved.close()
-	}
+	c.reserved.close()
+	c.reservedAnonymously.close()
+	c.reserved, c.reservedAnonymously = share{}, share{}
 	c.route.metrics.countXMLError(&c.ctx.Response)
 }
 
@@ -159,17 +170,16 @@ func (c *call) check() error {
 		c.closeAfter()
 		return err
 	}
-	if c.route.limited && c.s.inFlight.Load() > int64(c.s.cfg.MaxRequests) {
-		return model.Errorf(model.CodeOverloaded, "admit request",
-			"%d requests are under way, as many as are allowed; try again", c.s.cfg.MaxRequests)
+	if err := c.checkBrowser(); err != nil {
+		return c.refuse(err, "permission_denied")
 	}
-	if c.route.protocol != nil { // it authorizes by itself
-		if err := c.s.checkOrigin(c.ctx, localPage); err != nil {
-			return c.refuse(err, "permission_denied")
-		}
+	if c.route.protocol != nil { // it authorizes by itself, and then calls Admit
 		return nil
 	}
-	return c.authorize()
+	if err := c.authorize(); err != nil {
+		return err
+	}
+	return c.admitREST()
 }
 
 // readTarget sets c.path and c.query.
@@ -191,6 +201,9 @@ func (c *call) closeAfter() {
 
 // fail answers with an error.
 func (c *call) fail(err error) {
+	if revoked := c.session.Revoked(); revoked != nil && errors.Is(err, context.Canceled) {
+		err = revoked
+	}
 	if p := c.route.protocol; p != nil {
 		if err != errAnswered {
 			p.Reject(&c.ctx.Response, string(c.id), clientError(err))

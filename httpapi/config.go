@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
+	"tiercel/httpapi/admission"
 	"tiercel/messages"
 )
 
@@ -31,6 +32,8 @@ type Config struct {
 	Tracer trace.Tracer
 	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
 	Tokens Tokens
+	// Hosts are the DNS names under which a node without Tokens answers, beside those that are always safe.
+	Hosts admission.Hosts
 	// TLS configures TLS for all connections; nil means plain TCP.
 	TLS *tls.Config
 	// Audit is called with each management action after its answer, on the goroutine that answered it. It may be nil.
@@ -50,14 +53,18 @@ type Config struct {
 	// read buffer of each connection. Default 24 KiB: metadata and a path at
 	// their limits fit.
 	MaxHeaderBytes int
-	// MaxConnections bounds the open connections of each listener. A quarter as many, from 8 to 256, may be open
-	// beyond that while they are being refused. Default 4,096.
+	// MaxConnections bounds the open connections of each listener. At the limit a new connection evicts one that has no
+	// authenticated request in flight. If there is none it is refused; a quarter as many, from 8 to 256, may be open
+	// while they are being refused. Default 4,096.
 	MaxConnections int
-	// MaxConnectionsPerIP bounds those of one address (IPv6: one /64). Default 1,024.
+	// MaxConnectionsPerIP bounds the connections of one address (IPv6: one /64) that have never authenticated, also by
+	// eviction. Default 1,024.
 	MaxConnectionsPerIP int
-	// MaxRequests bounds requests under way; the next one is answered
-	// overloaded. Default 2,048.
+	// MaxRequests is the number of request slots that the tenants share (admission.Gate). Default 2,048, or three
+	// quarters of MaxConnections if that is less, so that a connection can always be evicted.
 	MaxRequests int
+	// RecheckInterval is how often the credentials of requests in flight are checked again. Default 1 s.
+	RecheckInterval time.Duration
 	// MaxRequestsPerConnection closes a connection that has served this many requests. Default 1,000,000.
 	MaxRequestsPerConnection int
 
@@ -69,10 +76,10 @@ type Config struct {
 	// StallTimeout is how long a client may pause within a body or a response. Uploads from a pipe often pause. Default
 	// 10 min.
 	StallTimeout time.Duration
-	// CrowdedStallTimeout is the same while connections, requests or memory are short.
+	// CrowdedStallTimeout is the same while requests or memory are short.
 	// Default 30 s.
 	CrowdedStallTimeout time.Duration
-	// MinBytesPerSecond is the lowest average rate allowed while connections, requests or memory are short. It applies
+	// MinBytesPerSecond is the lowest average rate allowed while requests or memory are short. It applies
 	// once the server has waited RateGrace for a transfer. Defaults 1,024 and 30 s.
 	MinBytesPerSecond int64
 	RateGrace         time.Duration
@@ -109,7 +116,8 @@ func (c Config) withDefaults() Config {
 	orInt(&c.MaxHeaderBytes, 24<<10)
 	orInt(&c.MaxConnections, DefaultMaxConnections)
 	orInt(&c.MaxConnectionsPerIP, 1024)
-	orInt(&c.MaxRequests, 2048)
+	orInt(&c.MaxRequests, min(2048, max(1, c.MaxConnections*3/4)))
+	orInt(&c.RecheckInterval, time.Second)
 	orInt(&c.MaxRequestsPerConnection, 1_000_000)
 	orInt(&c.MinBytesPerSecond, 1024)
 	orInt(&c.HeaderTimeout, 30*time.Second)

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"tiercel/httpapi/admission"
 )
 
 // conn is the connection of one client, with time limits beside those of fasthttp, which
@@ -18,7 +20,7 @@ import (
 //	idle ──first byte──▶ header ──handler──▶ body ──handler returns──▶ response ─▶ idle
 //	   IdleTimeout         HeaderTimeout       patience                  patience
 //
-// While connections, requests or memory are short (crowded), a client that pauses for
+// While requests or memory are short (crowded), and in any anonymous request, a client that pauses for
 // CrowdedStallTimeout is cut off; a client that had paused for that long before they became short
 // is cut off about shortageCheck later. So is a client below MinBytesPerSecond on average once the
 // time spent waiting for it exceeds RateGrace. Time in which the server neither reads nor writes
@@ -29,6 +31,9 @@ type conn struct {
 	net.Conn
 	owner  *listener
 	source ipKey
+
+	session admission.Session
+	known   bool // it has authenticated; used by the goroutine of its requests
 
 	pacing      bool  // a body is being read: our deadlines hold
 	taken       int64 // bytes of that body that have come out of its framing
@@ -104,6 +109,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	silent := time.Now() // since then the client has sent nothing
 	wait := c.owner.limits.CrowdedStallTimeout
 	for {
+		if err := c.session.Revoked(); err != nil {
+			return 0, err
+		}
 		start := time.Now()
 		if err := c.in.arm(start, wait, c.Conn.SetReadDeadline); err != nil {
 			return 0, err
@@ -182,6 +190,7 @@ func (c *conn) Close() error {
 			c.lingerOn(lingerTime)
 		}
 		c.closeErr = c.Conn.Close()
+		c.session.Close()
 		c.owner.release(c)
 	})
 	return c.closeErr

@@ -282,33 +282,6 @@ func TestIdleConnections_AreClosedInSilence(t *testing.T) {
 	assert.Equal(t, io.EOF, err)
 }
 
-func TestLimits_OnConnectionsAreAnsweredInTheFormOfErrors(t *testing.T) {
-	for name, c := range map[string]struct {
-		cfg   Config
-		limit string
-	}{
-		"in all":      {Config{MaxConnections: 2}, "total"},
-		"per address": {Config{MaxConnectionsPerIP: 2}, "address"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := overTCP(t, c.cfg)
-			const probe = "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
-			first, br := w.send(probe, false)
-			require.Equal(t, 200, readReply(t, br, "GET").status)
-			_, br = w.send(probe, false)
-			require.Equal(t, 200, readReply(t, br, "GET").status)
-			r, closed := w.exchange(probe, true)
-			wantError(t, r, 429, "overloaded")
-			assert.Equal(t, "1", r.header.Get("Retry-After"))
-			assert.True(t, closed)
-			assert.Equal(t, 1.0, valueOf(w.server.met.refusedConnections.WithLabelValues(c.limit)))
-			first.Close()
-			assert.Eventually(t, func() bool { return w.raw(probe).status == 200 }, longEnough, 5*time.Millisecond,
-				"the place is not free again")
-		})
-	}
-}
-
 func TestLimits_OnRequestsUnderWaySpareTheProbes(t *testing.T) {
 	w := inMemory(t, Config{MaxRequests: 1})
 	entered, release := make(chan struct{}), make(chan struct{})

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"net"
 	"slices"
@@ -25,6 +26,7 @@ const (
 type linkExchange struct {
 	net.Buffers // the answer
 	s           *Server
+	ctx         context.Context // of the request
 	memory      share
 	turn        bool
 }
@@ -34,7 +36,7 @@ func (c *call) serveLinkCall() error {
 	if c.s.cfg.Links == nil {
 		return noRoute(c)
 	}
-	x, answered := &linkExchange{s: c.s, memory: share{of: &c.s.batches}}, false
+	x, answered := &linkExchange{s: c.s, memory: c.share(credit.Whole), ctx: c.base()}, false
 	defer func() {
 		if !answered {
 			_ = x.Close() // it never fails
@@ -111,23 +113,24 @@ func (x *linkExchange) takeTurn() error {
 	if x.turn {
 		return nil
 	}
-	select {
-	case x.s.linkTurns <- struct{}{}:
-		x.turn = true
+	ctx, cancel := context.WithTimeout(x.ctx, linkTurnTimeout)
+	defer cancel()
+	if x.turn = x.s.linkTurns.Wait(ctx, x.memory.owner, 1) == nil; x.turn {
 		return nil
-	case <-x.s.base.Done():
-		return x.s.base.Err()
-	case <-time.After(linkTurnTimeout):
-		x.s.batches.refused.Store(time.Now().UnixNano()) // the node is crowded now, and cuts stalled transfers
-		return model.Errorf(model.CodeOverloaded, "link", "this node is busy with other transfers of links; try again")
 	}
+	if err := x.ctx.Err(); err != nil {
+		return err
+	}
+	x.s.batches.refused.Store(time.Now().UnixNano()) // the node is crowded now, and cuts stalled transfers
+	x.s.met.rejected.WithLabelValues("link_turns").Inc()
+	return model.Errorf(model.CodeOverloaded, "link", "this node is busy with other transfers of links; try again")
 }
 
 // Close gives the memory back.
 func (x *linkExchange) Close() error {
 	if x.memory.close(); x.turn {
 		x.turn = false
-		<-x.s.linkTurns
+		x.s.linkTurns.Release(x.memory.owner, 1)
 	}
 	return nil
 }

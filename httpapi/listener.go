@@ -3,15 +3,20 @@ package httpapi
 import (
 	"crypto/tls"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"tiercel/httpapi/admission"
 )
 
-// listener enforces the limits on connections. An excess connection gets a normal API error.
+// listener enforces the limits on connections. At a limit it evicts a connection that is not in use. If
+// there is none, the new connection gets a normal API error.
 type listener struct {
 	net.Listener
 	limits *Config
@@ -24,10 +29,12 @@ type listener struct {
 	closeErr error
 
 	mu      sync.Mutex
-	open    map[*conn]struct{}
-	sources map[ipKey]int
+	open    connSet
+	unknown map[ipKey]connSet // the connections that have never authenticated
 	opened  atomic.Int64
 }
+
+type connSet map[*conn]struct{}
 
 // ipKey is what connections are counted by: an IPv4 address, an IPv6 /64, or
 // nothing for a connection without either.
@@ -37,7 +44,7 @@ func newListener(ln net.Listener, limits *Config, met *httpMetrics, refuse func(
 	return &listener{
 		Listener: ln, limits: limits, met: met, refuse: refuse,
 		refusing: make(chan struct{}, min(max(limits.MaxConnections/4, 8), 256)), done: make(chan struct{}),
-		open: make(map[*conn]struct{}), sources: make(map[ipKey]int),
+		open: make(connSet), unknown: make(map[ipKey]connSet),
 	}
 }
 
@@ -58,11 +65,10 @@ func (l *listener) Accept() (net.Conn, error) {
 			pause = min(2*pause, time.Second)
 			continue
 		}
-		if admitted, reason := l.admit(c); admitted != nil {
+		if admitted := l.admit(c); admitted != nil {
 			return admitted, nil
-		} else {
-			l.refuseConn(c, reason)
 		}
+		l.refuseConn(c)
 	}
 }
 
@@ -78,29 +84,71 @@ func passes(err error) bool {
 	return false
 }
 
-// admit registers c, or returns the name of the limit that it exceeds.
-func (l *listener) admit(c net.Conn) (*conn, string) {
-	key := keyOf(c.RemoteAddr())
+// admit registers c. It returns nil if there is no room for it.
+func (l *listener) admit(c net.Conn) *conn {
+	key, now := keyOf(c.RemoteAddr()), time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case len(l.open) >= l.limits.MaxConnections:
-		return nil, "total"
-	case key.addr.IsValid() && l.sources[key] >= l.limits.MaxConnectionsPerIP:
-		return nil, "address"
+	if len(l.unknown[key]) >= l.limits.MaxConnectionsPerIP {
+		l.evict(l.unknown[key], now)
+	}
+	if len(l.open) >= l.limits.MaxConnections && !l.evict(l.open, now) {
+		return nil
 	}
 	wrapped := &conn{Conn: c, owner: l, source: key}
+	wrapped.session.Open(now)
 	l.open[wrapped] = struct{}{}
 	l.opened.Add(1)
 	if key.addr.IsValid() {
-		l.sources[key]++
+		if l.unknown[key] == nil {
+			l.unknown[key] = make(connSet)
+		}
+		l.unknown[key][wrapped] = struct{}{}
 	}
-	return wrapped, ""
+	return wrapped
+}
+
+// evictionSample is how many evictable connections are compared. It bounds the cost of a flood of connections.
+const evictionSample = 64
+
+// evict closes the least useful connection in a random sample of among. It returns false if all are busy.
+func (l *listener) evict(among connSet, now time.Time) bool {
+	var victim *conn
+	worst, seen := admission.Standing{Busy: true}, 0
+	for c := range among {
+		standing := c.session.Standing(now)
+		if standing.Before(worst) {
+			victim, worst = c, standing
+		}
+		if !standing.Busy {
+			if seen++; seen == evictionSample {
+				break
+			}
+		}
+	}
+	if victim == nil {
+		return false
+	}
+	l.remove(victim)
+	l.met.evictedConnections.Inc()
+	_ = victim.Conn.Close() // its own goroutine meets the error
+	return true
+}
+
+// authenticated takes c out of the limit of its address. Tenants behind one proxy share that address.
+func (l *listener) authenticated(c *conn) {
+	if c.known {
+		return
+	}
+	c.known = true
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.removeUnknown(c)
 }
 
 // refuseConn sends a refusal and closes c, without holding up Accept.
-func (l *listener) refuseConn(c net.Conn, reason string) {
-	l.met.refusedConnections.WithLabelValues(reason).Inc()
+func (l *listener) refuseConn(c net.Conn) {
+	l.met.refusedConnections.WithLabelValues("total").Inc()
 	select {
 	case l.refusing <- struct{}{}:
 	default:
@@ -128,16 +176,26 @@ func (l *listener) refuseConn(c net.Conn, reason string) {
 func (l *listener) release(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, counted := l.open[c]; !counted {
-		return
-	}
+	l.remove(c)
+}
+
+func (l *listener) remove(c *conn) {
 	delete(l.open, c)
-	l.opened.Add(-1)
-	if c.source.addr.IsValid() {
-		if l.sources[c.source]--; l.sources[c.source] == 0 {
-			delete(l.sources, c.source)
-		}
+	l.opened.Store(int64(len(l.open)))
+	l.removeUnknown(c)
+}
+
+func (l *listener) removeUnknown(c *conn) {
+	if delete(l.unknown[c.source], c); len(l.unknown[c.source]) == 0 {
+		delete(l.unknown, c.source)
 	}
+}
+
+// conns returns the open connections.
+func (l *listener) conns() []*conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.open))
 }
 
 // Close stops accepting; open connections go on. Closing again changes nothing.
@@ -152,15 +210,10 @@ func (l *listener) Close() error {
 // closeConns closes the open connections: all of them, or those that have never
 // sent a byte.
 func (l *listener) closeConns(all bool) {
-	l.mu.Lock()
-	var chosen []*conn
-	for c := range l.open {
-		if all || !c.sawBytes.Load() {
-			chosen = append(chosen, c)
+	for _, c := range l.conns() {
+		if !all && c.sawBytes.Load() {
+			continue
 		}
-	}
-	l.mu.Unlock()
-	for _, c := range chosen {
 		if all {
 			_ = c.Conn.Close() // also ends a Close that lingers
 		}
@@ -192,14 +245,10 @@ func (l *listener) tooSlow(c *conn, t *transfer) bool {
 		float64(t.bytes) < t.waited.Seconds()*float64(l.limits.MinBytesPerSecond) && l.crowded(c)
 }
 
-// crowded reports whether resources are short: three quarters of the total or per-address connections are open, or
-// Config.Crowded is true.
+// crowded reports whether the short timeouts apply to c: its request is anonymous, or resources are short.
 func (l *listener) crowded(c *conn) bool {
-	l.mu.Lock()
-	ofSource := l.sources[c.source]
-	l.mu.Unlock()
-	return int(l.opened.Load()) > l.limits.MaxConnections*3/4 || ofSource > l.limits.MaxConnectionsPerIP*3/4 ||
-		l.limits.Crowded()
+	claim, _ := c.session.Claim()
+	return claim.Class == admission.Anonymous || l.limits.Crowded()
 }
 
 func keyOf(a net.Addr) ipKey {

@@ -16,6 +16,8 @@ type httpMetrics struct {
 	bytesIn, bytesOut  prometheus.Counter
 	refusedConnections *prometheus.CounterVec
 	refusedRequests    *prometheus.CounterVec
+	rejected           *prometheus.CounterVec
+	evictedConnections prometheus.Counter
 	cutResponses       prometheus.Counter
 }
 
@@ -41,14 +43,22 @@ func newMetrics(reg *prometheus.Registry) *httpMetrics {
 		}),
 		refusedConnections: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "tiercel_http_refused_connections_total",
-			Help: "Connections beyond a limit, by limit: total or address.",
+			Help: "Connections beyond a limit, by limit: total.",
 		}, []string{"limit"}),
+		rejected: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "tiercel_http_admission_rejections_total",
+			Help: "Requests that exceeded their share of a resource, by resource.",
+		}, []string{"resource"}),
+		evictedConnections: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "tiercel_http_evicted_connections_total",
+			Help: "Idle or unauthenticated connections that were closed to make room for new ones.",
+		}),
 		cutResponses: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tiercel_http_cut_responses_total", Help: "Responses that ended before their declared length.",
 		}),
 	}
 	m.refusedRequests = newRefusedRequests()
-	reg.MustRegister(m.requests, m.errors, m.duration)
+	reg.MustRegister(m.requests, m.errors, m.duration, m.rejected, m.evictedConnections)
 	reg.MustRegister(m.bytesIn, m.bytesOut, m.refusedConnections, m.refusedRequests, m.cutResponses)
 	return m
 }

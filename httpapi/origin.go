@@ -9,11 +9,28 @@ import (
 	"tiercel/cluster/model"
 )
 
-// checkOrigin keeps web sites from changing a node without tokens through a visitor's browser. Browsers send Origin
-// with every method but GET and HEAD; other clients send none. With tokens there is nothing to check, because a browser
-// never adds a token by itself.
-func (s *Server) checkOrigin(ctx *fasthttp.RequestCtx, trusted func(origin *url.URL, host string) bool) error {
-	if s.cfg.Tokens != nil || ctx.IsGet() || ctx.IsHead() {
+// checkBrowser keeps web sites from using a node without tokens through a visitor's browser. With tokens there is
+// nothing to check, because a browser never adds a token by itself.
+func (c *call) checkBrowser() error {
+	if c.s.cfg.Tokens != nil || c.route.needs.open && c.route.pattern != "/" { // probes come under any name
+		return nil
+	}
+	if host := c.ctx.Request.Header.Host(); !c.s.cfg.Hosts.Trusts(string(host)) {
+		return model.Errorf(model.CodePermissionDenied, "authorize",
+			"a node without tokens does not answer to the name %q, because a web site could point its own name at "+
+				"this node; use the IP address, or start the node with --allowed-hosts NAME or --auth-tokens",
+			clip(string(host)))
+	}
+	if c.route.protocol != nil {
+		return checkOrigin(c.ctx, localPage)
+	}
+	return checkOrigin(c.ctx, ownPage)
+}
+
+// checkOrigin refuses a write by a page that is not trusted. Browsers send Origin with every method but GET and HEAD;
+// other clients send none.
+func checkOrigin(ctx *fasthttp.RequestCtx, trusted func(origin *url.URL, host string) bool) error {
+	if ctx.IsGet() || ctx.IsHead() {
 		return nil
 	}
 	sent := ctx.Request.Header.Peek("Origin")
@@ -29,11 +46,8 @@ func (s *Server) checkOrigin(ctx *fasthttp.RequestCtx, trusted func(origin *url.
 		clip(string(sent)))
 }
 
-// ownPage reports whether a page came from this node. A DNS name proves nothing: its owner can point it at this node
-// after the page has loaded.
-func ownPage(origin *url.URL, host string) bool {
-	return origin.Host == host && (origin.Hostname() == "localhost" || net.ParseIP(origin.Hostname()) != nil)
-}
+// ownPage reports whether a page came from this node, whose name has been checked before.
+func ownPage(origin *url.URL, host string) bool { return origin.Host == host }
 
 // localPage reports whether a page came from the browser's own machine, as a web application in development does.
 func localPage(origin *url.URL, _ string) bool {

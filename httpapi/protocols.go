@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/admission"
 	"tiercel/httpapi/pipeline"
+	"tiercel/internal/credit"
 )
 
 // ServeProtocol accepts connections on ln for another protocol, as Serve does for ours, with the same limits on
@@ -55,6 +58,7 @@ func (s *Server) ServeProtocol(ln net.Listener, name string, p pipeline.Protocol
 	}
 	s.listeners, s.others = append(s.listeners, own), append(s.others, server)
 	s.mu.Unlock()
+	go own.recheck(s.base)
 	if err := server.Serve(front); err != nil {
 		return fmt.Errorf("serve %s on %s: %w", name, ln.Addr(), err)
 	}
@@ -78,7 +82,7 @@ func (s *Server) protocolRoutes(name string, p pipeline.Protocol) (routes [len(k
 	}
 	for i, method := range knownMethods {
 		routes[i] = &route{
-			method: method, pattern: name, protocol: p, serve: serve, expect: expect, limited: true,
+			method: method, pattern: name, protocol: p, serve: serve, expect: expect,
 			metrics: s.met.route(name, method),
 		}
 	}
@@ -95,12 +99,38 @@ func (r *request) ID() string { return string(r.id) }
 func (r *request) Context() context.Context { return (*call)(r).base() }
 
 // Admit implements pipeline.Request.
-func (r *request) Admit(pipeline.Caller) error { return nil }
+func (r *request) Admit(caller pipeline.Caller) error {
+	if caller.Who == nil {
+		return (*call)(r).admitAnonymous()
+	}
+	tenant := cmp.Or(caller.Tenant, caller.Who.Tenant, model.DefaultTenant)
+	return (*call)(r).admit(admission.Claim{Class: admission.Tenant, Owner: tenant}, caller.Check)
+}
+
+// claim admits a request as anonymous if it needs resources before Admit. A request takes no slot earlier, so that
+// anonymous requests cannot keep a signed one from being authenticated.
+func (r *request) claim() (claim admission.Claim, err error) {
+	if _, admitted := r.session.Claim(); !admitted {
+		err = (*call)(r).admitAnonymous()
+	}
+	claim, _ = r.session.Claim()
+	return claim, err
+}
 
 // Reserve implements pipeline.Request.
 func (r *request) Reserve(bytes int64) error {
-	r.reserved.of = &r.s.batches
-	return r.reserved.take(bytes)
+	claim, err := r.claim()
+	if err != nil {
+		return err
+	}
+	held, of := &r.reserved, &r.s.batches
+	if claim.Class == admission.Anonymous {
+		held, of = &r.reservedAnonymously, &r.s.anonymous
+	}
+	if held.of == nil {
+		*held = share{of: of, owner: claim.Owner, part: credit.For(int64(r.ctx.Request.Header.ContentLength()))}
+	}
+	return held.take(bytes)
 }
 
 // Body implements pipeline.Request.
@@ -110,7 +140,9 @@ func (r *request) Body() io.Reader {
 		if size < -1 { // neither a length nor chunks
 			size = 0
 		}
-		(*call)(r).openBody(size)
+		if b := (*call)(r).openBody(size); !b.whole {
+			_, b.err = r.claim()
+		}
 	}
 	return codedBody{r.body}
 }

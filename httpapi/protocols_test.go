@@ -79,11 +79,11 @@ func TestBeside_CutsOffSlowClients(t *testing.T) {
 }
 
 func TestBeside_RefusesWhatIsBeyondItsLimits(t *testing.T) {
-	for _, cfg := range []Config{{MaxConnections: 1}, {MaxConnectionsPerIP: 1}, {MaxRequests: 1}} {
-		w := besideTCP(t, cfg)
-		w.send(halfABody, false)
-		require.Eventually(t, func() bool { return w.server.inFlight.Load() == 1 }, longEnough, time.Millisecond)
-		assert.Equal(t, "overloaded", string(w.raw("GET / HTTP/1.1\r\nHost: h\r\n\r\n").body))
+	for _, cfg := range []Config{{MaxConnections: 1}, {MaxRequests: 1}} {
+		w, _ := signedProtocol(t, cfg, nil)
+		w.stall(withToken("PUT", "/signed", ""))
+		require.Eventually(t, w.server.gate.Crowded, longEnough, time.Millisecond)
+		assert.Equal(t, "overloaded", string(w.raw("GET /signed HTTP/1.1\r\nHost: h\r\n\r\n").body))
 	}
 }
 

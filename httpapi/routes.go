@@ -22,7 +22,6 @@ type route struct {
 	needs           need              // what the caller must have
 	serve           func(*call) error // answers a request
 	expect          func(*call) error // validates a request before 100 Continue; may be nil
-	limited         bool              // counts against MaxRequests: all but the probes
 	metrics         *routeMetrics
 	protocol        pipeline.Protocol // nil for the REST API
 }
@@ -149,7 +148,7 @@ func (s *Server) newRoute(prefix string, d declaration) *route {
 		d.serve, d.expect = withParams(known, d.serve), withParams(known, d.expect)
 	}
 	return &route{
-		method: d.method, pattern: pattern, needs: d.needs, serve: d.serve, expect: d.expect, limited: prefix != "",
+		method: d.method, pattern: pattern, needs: d.needs, serve: d.serve, expect: d.expect,
 		metrics: s.met.route(plainPattern(pattern), d.method),
 	}
 }

@@ -135,11 +135,10 @@ func TestTLS_WhoSpeaksPlainHTTPIsToldSo(t *testing.T) {
 
 func TestTLS_AConnectionBeyondTheLimitIsRefusedInTLS(t *testing.T) {
 	// What is refused has this long for its handshake, too.
-	w, plain := overTLS(t, Config{MaxConnections: 1, LingerTimeout: 10 * time.Second})
-	first, err := plain()
-	require.NoError(t, err)
-	defer first.Close()
-	require.Eventually(t, func() bool { return w.server.connections() == 1 }, longEnough, time.Millisecond)
+	w, _ := overTLS(t, Config{MaxConnections: 1, LingerTimeout: 10 * time.Second})
+	begun := w.readsBodies()
+	w.stall(withToken("PUT", filesPrefix+"a", ""))
+	<-begun
 	c, err := w.dial()
 	require.NoError(t, err)
 	defer c.Close()

@@ -17,6 +17,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/admission"
 	"tiercel/internal/credit"
 )
 
@@ -38,13 +39,15 @@ type Server struct {
 	cancel   context.CancelFunc
 	idPrefix string
 	requests atomic.Uint64
-	inFlight atomic.Int64
+	inFlight atomic.Int64 // for the metrics; gate has the limits
 	streams  atomic.Int64
 	stopping atomic.Bool
 	batches  memory // for batches and the start of their answers
 	spooled  memory // on disk, for the rest
 
-	linkTurns chan struct{} // one element for each call of another cluster that holds content
+	anonymous memory // for the bodies of requests without verified credentials
+	gate      *admission.Gate
+	linkTurns *credit.Pool // one for each call of another cluster that holds content
 
 	mu        sync.Mutex
 	listeners []*listener
@@ -59,7 +62,7 @@ func New(cfg Config, gw Gateway) *Server {
 	s := &Server{cfg: cfg.withDefaults(), gw: gw, idPrefix: newIDPrefix()}
 	short := s.cfg.Crowded
 	s.cfg.Crowded = func() bool {
-		return s.inFlight.Load() > int64(s.cfg.MaxRequests)*3/4 || s.batches.short() || s.spooled.short() || short()
+		return s.gate.Crowded() || s.batches.short() || s.spooled.short() || short()
 	}
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.batches.name, s.spooled.name = "the memory for batches", "the disk space for answers to batches"
@@ -68,7 +71,11 @@ func New(cfg Config, gw Gateway) *Server {
 	s.met.gauges(s.cfg.Registry,
 		func() float64 { return float64(s.inFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
-	s.linkTurns = make(chan struct{}, linkTurns)
+	s.gate, s.linkTurns = admission.NewGate(s.cfg.MaxRequests), credit.NewPool(linkTurns)
+	s.anonymous.name, s.anonymous.credit = "the memory for anonymous requests", credit.New(s.cfg.BatchMemory/8, 0)
+	s.batches.rejected = s.met.rejected.WithLabelValues("batch_memory").Inc
+	s.spooled.rejected = s.met.rejected.WithLabelValues("batch_disk").Inc
+	s.anonymous.rejected = s.met.rejected.WithLabelValues("anonymous_memory").Inc
 	s.malformed = s.met.route("malformed", "any")
 	handler := s.buildRouter()
 	s.http = &fasthttp.Server{
@@ -128,6 +135,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	s.listeners = append(s.listeners, own)
 	s.mu.Unlock()
+	go own.recheck(s.base)
 	if err := s.http.Serve(front); err != nil {
 		return fmt.Errorf("serve http on %s: %w", ln.Addr(), err)
 	}

@@ -35,10 +35,8 @@ type spool struct {
 	lost    error // why the file is of no use; what it held is lost
 }
 
-func (s *Server) newSpool(part credit.Part) *spool {
-	sp := &spool{
-		dir: s.cfg.SpoolDir, memory: share{of: &s.batches, part: part}, disk: share{of: &s.spooled, part: part},
-	}
+func (c *call) newSpool(part credit.Part) *spool {
+	sp := &spool{dir: c.s.cfg.SpoolDir, memory: c.share(part), disk: share{of: &c.s.spooled, owner: c.owner, part: part}}
 	sp.start.memory = &sp.memory
 	return sp
 }

@@ -196,7 +196,6 @@ func (st *stream) Close() error {
 		st.s.met.cutResponses.Inc()
 	}
 	st.route.metrics.observe(st.status, time.Since(st.start))
-	st.s.inFlight.Add(-1)
 	return nil
 }
 

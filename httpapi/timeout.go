@@ -25,9 +25,9 @@ func (t *sharedTimeout) after(base context.Context, now time.Time, d time.Durati
 }
 
 // sharedContext is call.context for frequent requests that leave no work behind which must be cancelled. All users of
-// one sharedTimeout pass the same d.
+// one sharedTimeout pass the same d. A revocation does not end it; it ends the request's body and its connection.
 func (c *call) sharedContext(t *sharedTimeout, d time.Duration) (context.Context, context.CancelFunc) {
-	return t.forRequest(c.s, c.base(), c.start, d)
+	return t.forRequest(c.s, c.withSpan(c.s.base), c.start, d)
 }
 
 // forRequest is after, but a traced request, which has a base of its own, gets a context of its own.

@@ -51,10 +51,19 @@ func (r requestSpan) Close() error {
 	return nil
 }
 
-// base returns the context from which the request's calls of the gateway derive. It may outlive the call.
+// base returns the context from which the request's calls of the gateway derive. It may outlive the call, and ends at
+// a revocation or when the connection is closed.
 func (c *call) base() context.Context {
-	if span := c.ctx.UserValue(traces.Key{}); span != nil {
-		return context.WithValue(c.s.base, traces.Key{}, span)
+	if c.conn == nil {
+		return c.withSpan(c.s.base)
 	}
-	return c.s.base
+	return c.withSpan(c.session.Context(c.s.base))
+}
+
+// withSpan adds the request's span to ctx, if it has one.
+func (c *call) withSpan(ctx context.Context) context.Context {
+	if span := c.ctx.UserValue(traces.Key{}); span != nil {
+		return context.WithValue(ctx, traces.Key{}, span)
+	}
+	return ctx
 }

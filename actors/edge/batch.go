@@ -179,7 +179,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 		// The client may send less than it declared, or slowly: begin with a small buffer, unless it has just filled a
 		// larger one.
 		if b.class > 1 {
-			b.group.buf = b.client.credit.try(credit.Shared, b.class)
+			b.group.buf = b.client.credit.try(b.req.Tenant, credit.Shared, b.class)
 		}
 		if b.group.buf == nil {
 			if b.group.buf, err = b.buffer(min(classFor(it.Size), 1)); err != nil {
@@ -221,13 +221,13 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 // buffer is Client.buffer. Before it waits for credit it waits for the groups under way, whose credit others may be
 // waiting for.
 func (b *batching) buffer(class int) (*buffer, error) {
-	if buf := b.client.credit.try(b.from, class); buf != nil {
+	if buf := b.client.credit.try(b.req.Tenant, b.from, class); buf != nil {
 		return buf, nil
 	}
 	if err := b.awaitAll(); err != nil {
 		return nil, err
 	}
-	return b.client.buffer(b.ctx, b.from, class)
+	return b.client.buffer(b.ctx, b.req.Tenant, b.from, class)
 }
 
 // flush sends the group to the gateway. Before that it waits until the groups under way leave room for it, and have no
@@ -239,6 +239,9 @@ func (b *batching) flush() (err error) {
 	}
 	for len(b.underWay) > 0 && err == nil && (!b.fits() || b.again()) {
 		err = b.await()
+	}
+	if err == nil {
+		err = b.ctx.Err() // after a revocation, even the items that were read before it are not stored
 	}
 	g := b.group
 	g.outcome = make(chan groupOutcome, 1)

@@ -14,7 +14,7 @@ import (
 // memory for what it has sent, not for what it has declared.
 var classes = [...]int{credit.WholeBytes, credit.SmallBytes, 512 << 10, model.MaxExtentBytes}
 
-// bodyCredit bounds the memory of all bodies under way.
+// bodyCredit bounds the memory of all bodies under way, and shares it between tenants.
 type bodyCredit struct {
 	*credit.Credit
 	pools        [len(classes)]sync.Pool
@@ -35,9 +35,10 @@ func newCredit(bytes int64) *bodyCredit {
 
 // buffer holds a piece of a body. It counts against the credit with its whole capacity.
 type buffer struct {
-	data  []byte // len is what has arrived, cap is the class
-	class int
-	from  credit.Part // the part that its credit was taken from
+	data   []byte // len is what has arrived, cap is the class
+	class  int
+	tenant string      // whose share it counts against
+	from   credit.Part // the part that its credit was taken from
 }
 
 func classFor(n int64) int {
@@ -50,21 +51,21 @@ func classFor(n int64) int {
 }
 
 // try returns a buffer of a class if there is credit for it right now, else nil.
-func (c *bodyCredit) try(p credit.Part, class int) *buffer {
-	from, ok := c.Try(p, int64(classes[class]))
+func (c *bodyCredit) try(tenant string, p credit.Part, class int) *buffer {
+	from, ok := c.Try(tenant, p, int64(classes[class]))
 	if !ok {
 		return nil
 	}
-	return c.take(from, class)
+	return c.take(tenant, from, class)
 }
 
 // acquire waits for credit for a buffer of a class.
-func (c *bodyCredit) acquire(ctx context.Context, from credit.Part, class int) (*buffer, error) {
-	if b := c.try(from, class); b != nil {
+func (c *bodyCredit) acquire(ctx context.Context, tenant string, from credit.Part, class int) (*buffer, error) {
+	if b := c.try(tenant, from, class); b != nil {
 		return b, nil
 	}
 	late := time.AfterFunc(c.crowdedAfter, func() { c.starved.Add(1) })
-	err := c.Wait(ctx, from, int64(classes[class]))
+	err := c.Wait(ctx, tenant, from, int64(classes[class]))
 	if !late.Stop() {
 		c.starved.Add(-1)
 	}
@@ -72,29 +73,29 @@ func (c *bodyCredit) acquire(ctx context.Context, from credit.Part, class int) (
 		return nil, model.Errorf(model.CodeOverloaded, "read body",
 			"the memory for bodies is in use by other requests; try again")
 	}
-	return c.take(from, class), nil
+	return c.take(tenant, from, class), nil
 }
 
 // buffer returns a buffer, and waits for credit if there is a master. Without a master no credit is freed, so it
 // returns no_master at once.
-func (c *Client) buffer(ctx context.Context, from credit.Part, class int) (*buffer, error) {
-	if b := c.credit.try(from, class); b != nil {
+func (c *Client) buffer(ctx context.Context, tenant string, from credit.Part, class int) (*buffer, error) {
+	if b := c.credit.try(tenant, from, class); b != nil {
 		return b, nil
 	}
 	if ready, reason := c.cfg.Ready(); !ready {
 		return nil, model.Errorf(model.CodeNoMaster, "read body",
 			"the queue for writes is full while this node waits: %s; nothing was read or stored", reason)
 	}
-	return c.credit.acquire(ctx, from, class)
+	return c.credit.acquire(ctx, tenant, from, class)
 }
 
 // take returns a buffer for credit that was already taken.
-func (c *bodyCredit) take(from credit.Part, class int) *buffer {
+func (c *bodyCredit) take(tenant string, from credit.Part, class int) *buffer {
 	b, ok := c.pools[class].Get().(*buffer)
 	if !ok {
 		b = &buffer{data: make([]byte, 0, classes[class]), class: class}
 	}
-	b.from = from
+	b.tenant, b.from = tenant, from
 	return b
 }
 
@@ -105,7 +106,7 @@ func (c *bodyCredit) grow(b *buffer) (*buffer, bool) {
 	if class == len(classes) {
 		return b, false
 	}
-	larger := c.try(credit.Shared, class)
+	larger := c.try(b.tenant, credit.Shared, class)
 	if larger == nil {
 		return b, false
 	}
@@ -123,4 +124,4 @@ func (c *bodyCredit) release(b *buffer) {
 
 // abandon returns only the credit of a buffer that an actor may still read, because the outcome of its request is not
 // known. The garbage collector frees the memory.
-func (c *bodyCredit) abandon(b *buffer) { c.Release(b.from, int64(classes[b.class])) }
+func (c *bodyCredit) abandon(b *buffer) { c.Release(b.tenant, b.from, int64(classes[b.class])) }

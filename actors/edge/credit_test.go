@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"crypto/rand"
 	"testing"
 	"time"
 
@@ -14,10 +15,10 @@ import (
 
 func ready() (bool, string) { return true, "" }
 
-// fill takes the credit that bodies of a size can have, in buffers of a class.
+// fill takes the credit that bodies of a size can have, in buffers of a class, each for another tenant.
 func fill(c *Client, from credit.Part, class int) (held []*buffer) {
 	for {
-		b := c.credit.try(from, class)
+		b := c.credit.try(rand.Text(), from, class)
 		if b == nil {
 			return held
 		}
@@ -31,14 +32,14 @@ func TestCredit_OnlySharedCreditMakesABufferLarger(t *testing.T) {
 		fill(client, credit.Shared, class)
 	}
 	for _, size := range []int64{credit.WholeBytes, credit.SmallBytes, -1} {
-		b, err := client.buffer(t.Context(), credit.For(size), min(classFor(size), 1))
+		b, err := client.buffer(t.Context(), rand.Text(), credit.For(size), min(classFor(size), 1))
 		require.NoError(t, err, "a body of %d bytes has a reserve", size)
 		_, grown := client.credit.grow(b)
 		assert.False(t, grown)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := client.buffer(ctx, credit.Shared, 0)
+	_, err := client.buffer(ctx, rand.Text(), credit.Shared, 0)
 	assert.Equal(t, model.CodeOverloaded, model.CodeOf(err))
 }
 
@@ -75,7 +76,7 @@ func TestCrowded_UntilNoBodyHasWaitedForLong(t *testing.T) {
 	wait := func(timeout time.Duration) {
 		c.credit.crowdedAfter = timeout
 		go func() {
-			_, err := c.buffer(t.Context(), credit.Shared, len(classes)-1)
+			_, err := c.buffer(t.Context(), rand.Text(), credit.Shared, len(classes)-1)
 			got <- err
 		}()
 	}
@@ -103,20 +104,34 @@ func TestBuffer_WithoutAMasterWhoeverFindsTheQueueFullIsToldAtOnce(t *testing.T)
 	}
 	var held []*buffer
 	for range 4 {
-		b, err := c.buffer(t.Context(), credit.Shared, len(classes)-1)
+		b, err := c.buffer(t.Context(), rand.Text(), credit.Shared, len(classes)-1)
 		require.NoError(t, err, "queued as far as the memory goes")
 		held = append(held, b)
 	}
-	_, err := c.buffer(t.Context(), credit.Shared, 0)
+	_, err := c.buffer(t.Context(), rand.Text(), credit.Shared, 0)
 	assert.Equal(t, model.CodeNoMaster, model.CodeOf(err))
 	assert.ErrorContains(t, err, "a master is being elected")
 
 	ready = true // then it is only a matter of time
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	_, err = c.buffer(ctx, credit.Shared, 0)
+	_, err = c.buffer(ctx, rand.Text(), credit.Shared, 0)
 	assert.Equal(t, model.CodeOverloaded, model.CodeOf(err))
 	c.credit.release(held[0])
-	_, err = c.buffer(t.Context(), credit.Shared, 0)
+	_, err = c.buffer(t.Context(), rand.Text(), credit.Shared, 0)
 	assert.NoError(t, err)
+}
+
+func TestCredit_OneTenantLeavesMemoryToAnother(t *testing.T) {
+	c := newCredit(256 << 20)
+	for class := len(classes) - 1; class >= 0; class-- {
+		for c.try("slow", credit.Small, class) != nil {
+		}
+	}
+	b := c.try("other", credit.Shared, 0)
+	require.NotNil(t, b)
+	for range len(classes) - 1 {
+		b, _ = c.grow(b)
+	}
+	assert.Equal(t, model.MaxExtentBytes, cap(b.data))
 }

@@ -98,7 +98,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 		first = 0
 	}
 	// The client may send less than it declared, or slowly: begin with a small buffer.
-	if p.buf, err = p.client.buffer(ctx, p.from, min(first, 1)); err != nil {
+	if p.buf, err = p.client.buffer(ctx, p.req.Tenant, p.from, min(first, 1)); err != nil {
 		return err
 	}
 	for {
@@ -188,7 +188,7 @@ func (p *putting) flush(ctx context.Context) error {
 	var err error
 	// This wait ends, because parts under way return their credit when they are durable. A body in several parts is a
 	// large one, whatever length was declared.
-	p.buf, err = p.client.credit.acquire(ctx, credit.Shared, classFor(min(p.remaining(), 64<<10)))
+	p.buf, err = p.client.credit.acquire(ctx, p.req.Tenant, credit.Shared, classFor(min(p.remaining(), 64<<10)))
 	return err
 }
 

@@ -26,8 +26,8 @@ type Request interface {
 	// Context is for calls of the store. It ends at a shutdown or a revocation, and stays usable while a streamed
 	// response is sent.
 	Context() context.Context
-	// Admit counts the request against the caller's share of the node, or returns overloaded. Until then the request
-	// counts as unauthenticated.
+	// Admit counts the request against the caller's share of the node, or returns overloaded. A request that calls
+	// Reserve or Body before it counts as unauthenticated until then, and these may fail with overloaded.
 	Admit(c Caller) error
 	// Reserve takes memory for a body that is buffered until the handler returns, or returns overloaded.
 	Reserve(bytes int64) error

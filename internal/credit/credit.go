@@ -1,11 +1,6 @@
 package credit
 
-import (
-	"context"
-	"sync/atomic"
-
-	"golang.org/x/sync/semaphore"
-)
+import "context"
 
 // Part is a part of the credit. A request may use the shared part and one other.
 type Part int
@@ -39,48 +34,39 @@ func For(size int64) Part {
 // reserveShare is the share of the credit that each reserve has: 1/16.
 const reserveShare = 16
 
-// Credit bounds the memory that requests hold. Make one with New.
-type Credit struct {
-	parts [Shared + 1]*semaphore.Weighted
-	limit int64
-	held  atomic.Int64
-}
+// Credit bounds the memory that requests hold. Each part is shared fairly between owners. Make one with New.
+type Credit struct{ parts [Shared + 1]*Pool }
 
 // New divides bytes into the parts. The shared part gets at least leastShared, even if the total then exceeds bytes.
 func New(bytes, leastShared int64) *Credit {
 	reserve := bytes / reserveShare
 	shared := max(bytes-2*reserve, leastShared)
-	return &Credit{limit: shared + 2*reserve, parts: [...]*semaphore.Weighted{
-		Whole: semaphore.NewWeighted(reserve), Small: semaphore.NewWeighted(reserve),
-		Shared: semaphore.NewWeighted(shared),
-	}}
+	return &Credit{parts: [...]*Pool{Whole: NewPool(reserve), Small: NewPool(reserve), Shared: NewPool(shared)}}
 }
 
 // Try takes bytes without waiting, from the shared part or else from p. It returns the part to pass to Release.
-func (c *Credit) Try(p Part, bytes int64) (from Part, ok bool) {
+func (c *Credit) Try(owner string, p Part, bytes int64) (from Part, ok bool) {
 	for _, from := range [...]Part{Shared, p} {
-		if c.parts[from].TryAcquire(bytes) {
-			c.held.Add(bytes)
+		if c.parts[from].Try(owner, bytes) {
 			return from, true
 		}
 	}
 	return p, false
 }
 
-// Wait takes bytes of the part p as soon as they are free. It returns an error if ctx ends before.
-func (c *Credit) Wait(ctx context.Context, p Part, bytes int64) error {
-	err := c.parts[p].Acquire(ctx, bytes)
-	if err == nil {
-		c.held.Add(bytes)
-	}
-	return err
+// Wait takes bytes of the part p as soon as the owner may. It returns an error if ctx ends before.
+func (c *Credit) Wait(ctx context.Context, owner string, p Part, bytes int64) error {
+	return c.parts[p].Wait(ctx, owner, bytes)
 }
 
 // Release gives bytes back to the part that they are from.
-func (c *Credit) Release(from Part, bytes int64) {
-	c.held.Add(-bytes)
-	c.parts[from].Release(bytes)
-}
+func (c *Credit) Release(owner string, from Part, bytes int64) { c.parts[from].Release(owner, bytes) }
 
 // Use returns the bytes that are taken, and those that may be.
-func (c *Credit) Use() (held, limit int64) { return c.held.Load(), c.limit }
+func (c *Credit) Use() (held, limit int64) {
+	for _, p := range c.parts {
+		h, l := p.Use()
+		held, limit = held+h, limit+l
+	}
+	return held, limit
+}

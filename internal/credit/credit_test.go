@@ -1,6 +1,7 @@
 package credit
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -23,10 +24,10 @@ func TestCredit_LargeRequestsCannotTakeTheReserves(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			credit := New(1600, 0)
-			for ok := true; ok; {
-				_, ok = credit.Try(For(c.holds), 1)
+			for owner, ok := 0, true; ok; owner++ {
+				_, ok = credit.Try(strconv.Itoa(owner), For(c.holds), 1)
 			}
-			_, served := credit.Try(For(c.asks), 1)
+			_, served := credit.Try("a", For(c.asks), 1)
 			assert.Equal(t, c.served, served)
 		})
 	}
@@ -36,21 +37,21 @@ func TestCredit_GivesBackWhereItWasTaken(t *testing.T) {
 	c := New(16, 0)
 	taken := map[Part]int{}
 	for i := range 15 {
-		from, ok := c.Try(Small, 1)
+		from, ok := c.Try(strconv.Itoa(i), Small, 1)
 		assert.True(t, ok)
 		assert.Equal(t, i == 14, from == Small, "the reserve is used last")
 		taken[from]++
 	}
 	assert.Equal(t, map[Part]int{Shared: 14, Small: 1}, taken)
-	c.Release(Small, 1)
-	_, ok := c.Try(Shared, 1)
+	c.Release("14", Small, 1)
+	_, ok := c.Try("a", Shared, 1)
 	assert.False(t, ok, "a large request")
-	from, ok := c.Try(Small, 1)
+	from, ok := c.Try("a", Small, 1)
 	assert.True(t, ok)
 	assert.Equal(t, Small, from)
 }
 
 func TestCredit_TheSharedPartIsNeverSmallerThanTheLargestRequestsNeed(t *testing.T) {
-	_, ok := New(32, 32).Try(Shared, 32)
+	_, ok := New(32, 32).Try("a", Shared, 32)
 	assert.True(t, ok, "the reserves come on top")
 }

@@ -33,11 +33,12 @@ type Server struct {
 	License                 string        // file with a signed licence; empty: none
 	Failover                bool          // allow several voters; used only when founding
 
-	LogLevel  slog.Level
-	LogFormat string // text, json
-	Pprof     string // host:port on loopback; empty: off
-	Insecure  bool   // listen beyond loopback without authentication and TLS
-	Traces    Traces
+	LogLevel     slog.Level
+	LogFormat    string   // text, json
+	Pprof        string   // host:port on loopback; empty: off
+	Insecure     bool     // listen beyond loopback without authentication and TLS
+	AllowedHosts []string // DNS names under which a node without tokens answers; see Hosts
+	Traces       Traces
 	Access
 }
 
@@ -183,6 +184,10 @@ var settings = []setting{
 	{name: "tls-client-auth", value: "none",
 		usage: "`MODE` for HTTP client certificates: none, or require (signed by --tls-ca; probes need one, too)",
 		parse: func(s *Server, v string) error { return parseOneOf(&s.TLSClients, v, "none", "require") }},
+	{name: "allowed-hosts",
+		usage: "`NAME,…` more DNS names under which a node without --auth-tokens answers; *.DOMAIN for subdomains, " +
+			"* for all",
+		parse: func(s *Server, v string) error { return parseHosts(&s.AllowedHosts, v) }},
 	{name: "insecure", value: "false", boolean: true,
 		usage: "allow listening beyond loopback without authentication and TLS",
 		parse: func(s *Server, v string) error { return parseBool(&s.Insecure, v) }},

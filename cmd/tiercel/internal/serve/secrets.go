@@ -140,6 +140,7 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()
 	}
+	cfg.Hosts = s.cfg.Hosts()
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
 	return cfg
 }

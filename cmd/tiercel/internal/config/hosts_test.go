@@ -1,0 +1,19 @@
+package config
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestHosts_AreTheNamesThatTheSettingsGiveTheNode(t *testing.T) {
+	s, err := load(t, "", nil, "--allowed-hosts", "A.example,*.b.example", "--s3-domain", "s3.example",
+		"--advertise", "node.example:1")
+	require.NoError(t, err)
+	assert.Subset(t, s.Hosts(), []string{"a.example", "*.b.example", "s3.example", "*.s3.example", "node.example"})
+	for _, bad := range []string{"a.example:80", "http://a.example", "*example.com"} {
+		_, err := load(t, "", nil, "--allowed-hosts", bad)
+		assert.ErrorContains(t, err, "is not a DNS name", bad)
+	}
+}

@@ -1,0 +1,148 @@
+package admission
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tiercel/cluster/model"
+)
+
+// Check returns an error once the credentials of a request are revoked or have expired.
+type Check func(now time.Time) error
+
+// Session is the admission state of one connection, which has one request at a time. It belongs to the connection so
+// that a request needs no timer or context of its own. The zero value is ready to use; any goroutine may call it.
+type Session struct {
+	revoked atomic.Pointer[model.Error] // never reset: the connection ends with the request
+
+	mu            sync.Mutex
+	gate          *Gate // nil while no slot is held
+	claim         Claim
+	check         Check
+	authenticated bool      // some request on the connection was
+	since         time.Time // of the accept, or of the end of the last authenticated request
+	ctx           context.Context
+	cancel        context.CancelFunc
+}
+
+// Open records when the connection was accepted.
+func (s *Session) Open(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.since = now
+}
+
+// Admit takes a slot for the current request in place of the one it holds, or returns overloaded. check may be nil.
+func (s *Session) Admit(g *Gate, c Claim, check Check) error {
+	if err := s.Revoked(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.gate == nil || s.claim != c {
+		if err := g.enter(c); err != nil {
+			return err
+		}
+		if s.gate != nil {
+			s.gate.leave(s.claim)
+		}
+	}
+	s.gate, s.claim, s.check = g, c, check
+	s.authenticated = s.authenticated || c.Class != Anonymous
+	return nil
+}
+
+// Claim returns the claim of the current request, and whether it holds a slot.
+func (s *Session) Claim() (Claim, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.claim, s.gate != nil
+}
+
+// Finish returns the slot of the current request, if it holds one.
+func (s *Session) Finish(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.gate == nil {
+		return
+	}
+	s.gate.leave(s.claim)
+	if s.claim.Class != Anonymous {
+		s.since = now
+	}
+	s.gate, s.claim, s.check = nil, Claim{}, nil
+}
+
+// Context returns a child of base that ends at a revocation or with Close. base must be the same in each call.
+func (s *Session) Context(base context.Context) context.Context {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx == nil {
+		if s.ctx, s.cancel = context.WithCancel(base); s.revoked.Load() != nil {
+			s.cancel()
+		}
+	}
+	return s.ctx
+}
+
+// Close ends the context. It is called when the connection is closed.
+func (s *Session) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cancel != nil {
+		s.cancel()
+	}
+}
+
+// Verdict is what Recheck asks the server to do with a connection.
+type Verdict int
+
+// The verdicts.
+const (
+	Keep       Verdict = iota
+	Interrupt          // wake a blocked read, so that the request can fail with Revoked
+	Disconnect         // the request has not ended since the last Recheck
+)
+
+// Recheck checks the credentials of the current request again. If they are no longer valid, it ends the context.
+func (s *Session) Recheck(now time.Time) Verdict {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.check == nil:
+		return Keep
+	case s.revoked.Load() != nil:
+		return Disconnect
+	}
+	err := s.check(now)
+	if err == nil {
+		return Keep
+	}
+	s.revoked.Store(&model.Error{
+		Code: model.CodeUnauthenticated, Err: err,
+		Message: "the credentials of this request were revoked or have expired while it was in flight",
+	})
+	if s.cancel != nil {
+		s.cancel()
+	}
+	return Interrupt
+}
+
+// Revoked returns unauthenticated once Recheck has failed, and nil before.
+func (s *Session) Revoked() error {
+	if e := s.revoked.Load(); e != nil {
+		return e
+	}
+	return nil
+}
+
+// Standing returns the facts by which the connection is chosen for eviction.
+func (s *Session) Standing(now time.Time) Standing {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Standing{
+		Busy: s.gate != nil && s.claim.Class != Anonymous, Authenticated: s.authenticated, Idle: now.Sub(s.since),
+	}
+}

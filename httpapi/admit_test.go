@@ -1,0 +1,215 @@
+package httpapi
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/admission"
+	"tiercel/httpapi/pipeline"
+	"tiercel/messages"
+)
+
+const probe = "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
+
+func withToken(method, target, token string) string {
+	return fmt.Sprintf("%s %s HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer %s\r\n", method, target, token)
+}
+
+// stall sends a request with half of its body, and waits until it is in flight.
+func (w *world) stall(head string) (net.Conn, *bufio.Reader) {
+	w.t.Helper()
+	before := w.server.inFlight.Load()
+	c, br := w.send(head+"Content-Length: 20000\r\n\r\n"+strings.Repeat("a", 10_000), false)
+	require.Eventually(w.t, func() bool { return w.server.inFlight.Load() > before }, longEnough, time.Millisecond)
+	return c, br
+}
+
+// readsBodies makes the gateway read every body, and returns a channel with one element for each that has begun.
+func (w *world) readsBodies() <-chan struct{} {
+	begun := make(chan struct{}, 100)
+	w.gw.onPut = func(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+		begun <- struct{}{}
+		content, err := io.ReadAll(req.Body)
+		if err != nil {
+			return nil, err
+		}
+		return w.gw.store(req, content)
+	}
+	return begun
+}
+
+func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {
+	w := overTCP(t, Config{Tokens: testBearers, MaxRequests: 8, MaxConnectionsPerIP: 2})
+	begun := w.readsBodies()
+	for range 6 {
+		w.stall(withToken("PUT", filesPrefix+"a", "acme-rw"))
+		<-begun
+	}
+	wantError(t, w.get("/a", "Authorization: Bearer acme-ro"), 429, "overloaded")
+	wantError(t, w.get("/a", "Authorization: Bearer all-admin", "X-Tenant-ID: acme"), 429, "overloaded")
+	assert.Equal(t, 2.0, valueOf(w.server.met.rejected.WithLabelValues("tenant_requests")))
+	w.put("/a", []byte("x"), "Authorization: Bearer umbrella")
+	for _, owner := range []string{"b", "c"} { // the last slots
+		require.NoError(t, new(admission.Session).Admit(w.server.gate, admission.Claim{Owner: owner}, nil))
+	}
+	assert.Equal(t, 200, w.raw(withToken("GET", basePath+"/whoami", "all-admin")+"\r\n").status, "an admin")
+	assert.Equal(t, 200, w.raw(probe).status)
+	assert.Equal(t, int64(6), w.server.inFlight.Load(), "no upload was evicted")
+}
+
+func TestAdmission_AStreamedResponseKeepsItsSlot(t *testing.T) {
+	w := overTCP(t, Config{MaxRequests: 1})
+	w.stored("/big", pattern(20<<20))
+	c, br := w.send("GET "+filesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
+	_, err := br.ReadByte()
+	require.NoError(t, err)
+	wantError(t, w.get("/none"), 429, "overloaded")
+	c.Close()
+	assert.Eventually(t, func() bool { return w.get("/none").status == 404 }, longEnough, time.Millisecond)
+}
+
+func TestAdmission_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
+	for _, cfg := range []Config{{MaxConnections: 2}, {MaxConnectionsPerIP: 2}} {
+		w := overTCP(t, cfg)
+		_, oldest := w.send("", false)
+		w.send("", false)
+		assert.Equal(t, 200, w.raw(probe).status)
+		assert.Equal(t, 1.0, valueOf(w.server.met.evictedConnections))
+		_, err := oldest.ReadByte()
+		assert.Equal(t, io.EOF, err)
+	}
+}
+
+func TestAdmission_BusyConnectionsAreNotEvicted(t *testing.T) {
+	w := overTCP(t, Config{MaxConnections: 1})
+	begun := w.readsBodies()
+	c, br := w.stall(withToken("PUT", filesPrefix+"a", ""))
+	<-begun
+	r, closed := w.exchange(probe, true)
+	wantError(t, r, 429, "overloaded")
+	assert.Equal(t, "1", r.header.Get("Retry-After"))
+	assert.True(t, closed)
+	assert.Equal(t, 1.0, valueOf(w.server.met.refusedConnections.WithLabelValues("total")))
+	_, err := c.Write(make([]byte, 10_000))
+	require.NoError(t, err)
+	assert.Equal(t, 201, readReply(t, br, "PUT").status)
+}
+
+// signedProtocol serves a protocol in which /signed is authenticated, with check. It reads every body.
+func signedProtocol(t *testing.T, cfg Config, check func(time.Time) error) (*world, <-chan error) {
+	w, ended := inMemory(t, cfg), make(chan error, 100)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	w.dial = func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
+	go w.server.ServeProtocol(ln, "other", otherProtocol(func(ctx *fasthttp.RequestCtx, r pipeline.Request) {
+		var err error
+		early := r.Context()
+		if string(ctx.Path()) == "/signed" {
+			err = r.Admit(pipeline.Caller{Who: testBearers["acme-rw"], Tenant: "acme", Check: check})
+		}
+		if err == nil {
+			err = r.Reserve(int64(ctx.QueryArgs().GetUintOrZero("reserve")))
+		}
+		if err == nil {
+			_, err = io.Copy(io.Discard, r.Body())
+		}
+		if ended <- early.Err(); err != nil {
+			otherProtocol(nil).Reject(&ctx.Response, "", err)
+		}
+	}))
+	return w, ended
+}
+
+func TestAdmission_AnonymousRequestsHaveASmallShareOfTheirOwn(t *testing.T) {
+	w, _ := signedProtocol(t, Config{MaxRequests: 64, BatchMemory: 8 << 20}, nil)
+	status := func(target string) int { return w.raw(withToken("PUT", target, "") + "\r\n").status }
+	assert.Equal(t, []int{429, 200}, []int{status("/form?reserve=2000000"), status("/signed?reserve=2000000")})
+	for range 6 {
+		w.stall(withToken("POST", "/form", ""))
+	}
+	assert.Eventually(t, func() bool { return w.server.connections() == 6 }, longEnough, time.Millisecond)
+	assert.Equal(t, []int{429, 200}, []int{status("/form"), status("/signed")})
+	assert.Zero(t, w.server.batches.held.Load())
+}
+
+// revocable is testBearers until it is revoked.
+type revocable struct{ revoked atomic.Bool }
+
+func (r *revocable) Identify(secret string, now time.Time) (*model.Principal, error) {
+	if r.revoked.Load() {
+		secret = ""
+	}
+	return testBearers.Identify(secret, now)
+}
+
+func TestRevocation_EndsAnUpload(t *testing.T) {
+	tokens := new(revocable)
+	w := overTCP(t, Config{Tokens: tokens, RecheckInterval: 500 * time.Millisecond})
+	begun := w.readsBodies()
+	c, br := w.stall(withToken("PUT", filesPrefix+"a", "acme-rw"))
+	<-begun
+	tokens.revoked.Store(true)
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(longEnough)))
+	r, err := nextReply(br, "PUT")
+	require.NoError(t, err, "the upload goes on")
+	wantError(t, r, 401, "unauthenticated")
+	assert.True(t, r.last)
+	assert.Empty(t, w.gw.puts)
+}
+
+func TestRevocation_EndsADownloadThatIsNotRead(t *testing.T) {
+	tokens := new(revocable)
+	w := overTCP(t, Config{Tokens: tokens, RecheckInterval: 5 * time.Millisecond})
+	w.stored("/big", pattern(20<<20))
+	_, br := w.send(withToken("GET", filesPrefix+"big", "all-ro")+"\r\n", false)
+	_, err := br.Peek(1)
+	require.NoError(t, err)
+	tokens.revoked.Store(true)
+	require.Eventually(t, func() bool { return w.server.inFlight.Load() == 0 }, longEnough, time.Millisecond)
+	err = readReply(t, br, "GET").err
+	assert.Error(t, err)
+	assert.NotErrorIs(t, err, os.ErrDeadlineExceeded)
+}
+
+func TestRevocation_EndsBodyAndContextOfAnotherProtocol(t *testing.T) {
+	w, ended := signedProtocol(t, Config{RecheckInterval: 500 * time.Millisecond}, func(time.Time) error { return io.EOF })
+	_, br := w.send(withToken("PUT", "/signed", "")+"Transfer-Encoding: chunked\r\n\r\n", false)
+	assert.Equal(t, "unauthenticated", string(readReply(t, br, "PUT").body))
+	assert.ErrorIs(t, <-ended, context.Canceled)
+}
+
+func TestRevocation_IncludesALowerRoleOrAnotherTenant(t *testing.T) {
+	for secret, valid := range map[string]bool{"acme-rw": true, "acme-admin": true, "acme-ro": false, "umbrella": false} {
+		assert.Equal(t, valid, tokenCheck(testBearers, secret, testBearers["acme-rw"])(time.Time{}) == nil, secret)
+	}
+}
+
+func TestHost_ANodeWithoutTokensRejectsUnknownNames(t *testing.T) {
+	get := func(w *world, target, host string) reply {
+		return w.raw("GET " + target + " HTTP/1.1\r\nHost: " + host + "\r\nAuthorization: Bearer all-admin\r\n\r\n")
+	}
+	cfg := Config{Hosts: admission.Hosts{"node.example"}}
+	open := inMemory(t, cfg)
+	other, _ := signedProtocol(t, cfg, nil)
+	for _, target := range []string{"/", "/metrics", basePath + "/whoami"} {
+		assert.Contains(t, string(get(open, target, "site.example").body), "--allowed-hosts", target)
+		assert.Equal(t, 200, get(open, target, "node.example:8880").status, target)
+	}
+	assert.Equal(t, 403, get(other, "/signed", "site.example").status)
+	assert.Equal(t, 200, get(other, "/signed", "node.example").status)
+	assert.Equal(t, 200, get(open, "/healthz", "site.example").status)
+	assert.Equal(t, 200, get(guarded(t, cfg), basePath+"/whoami", "site.example").status)
+}

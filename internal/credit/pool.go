@@ -1,0 +1,128 @@
+package credit
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// greed is how many times the free amount an owner may hold. An owner alone gets 3/4 of a pool, the next one 3/4 of
+// the rest, and owners that keep returning and taking converge on equal parts (Choudhury and Hahne, "Dynamic queue
+// length thresholds for shared-memory packet switches", 1998).
+const greed = 3
+
+// Allows reports whether an owner that holds held may take n more while free is left. An owner that holds nothing may
+// take whatever is free.
+func Allows(held, n, free int64) bool {
+	return n <= free && (held == 0 || held+n <= greed*(free-n))
+}
+
+// Pool shares an amount, such as bytes or request slots, fairly between owners. Make one with NewPool.
+type Pool struct {
+	limit int64
+
+	mu      sync.Mutex
+	free    int64
+	held    map[string]int64     // by owner; no entry is zero
+	waiting map[string][]*waiter // by owner, the oldest first; no entry is empty
+}
+
+type waiter struct {
+	n       int64
+	granted chan struct{}
+}
+
+// NewPool returns a pool of the size limit.
+func NewPool(limit int64) *Pool {
+	return &Pool{limit: limit, free: limit, held: make(map[string]int64), waiting: make(map[string][]*waiter)}
+}
+
+// Try takes n without waiting, and reports whether it could. It never overtakes a waiter of the same owner.
+func (p *Pool) Try(owner string, n int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.waiting[owner]) == 0 && p.take(owner, n)
+}
+
+// Wait takes n as soon as the owner may. It returns an error if ctx ends before.
+func (p *Pool) Wait(ctx context.Context, owner string, n int64) error {
+	w := &waiter{n: n, granted: make(chan struct{})}
+	p.mu.Lock()
+	p.waiting[owner] = append(p.waiting[owner], w)
+	p.grant()
+	p.mu.Unlock()
+	select {
+	case <-w.granted:
+		return nil
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at := slices.Index(p.waiting[owner], w)
+	if at < 0 { // granted meanwhile
+		return nil
+	}
+	p.dequeue(owner, at)
+	p.grant()
+	return ctx.Err()
+}
+
+// Release returns n that the owner has taken.
+func (p *Pool) Release(owner string, n int64) {
+	if n == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.free += n
+	if left := p.held[owner] - n; left > 0 {
+		p.held[owner] = left
+	} else {
+		delete(p.held, owner)
+	}
+	p.grant()
+}
+
+// Use returns the amount that is taken, and the size of the pool.
+func (p *Pool) Use() (held, limit int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.limit - p.free, p.limit
+}
+
+func (p *Pool) take(owner string, n int64) bool {
+	if n == 0 {
+		return true
+	}
+	held := p.held[owner]
+	if !Allows(held, n, p.free) {
+		return false
+	}
+	p.held[owner], p.free = held+n, p.free-n
+	return true
+}
+
+// grant serves waiters for as long as possible, the owner that holds least first.
+func (p *Pool) grant() {
+	for len(p.waiting) > 0 {
+		next, found := "", false
+		for owner, queue := range p.waiting {
+			if Allows(p.held[owner], queue[0].n, p.free) && (!found || p.held[owner] < p.held[next]) {
+				next, found = owner, true
+			}
+		}
+		if !found {
+			return
+		}
+		w := p.waiting[next][0]
+		p.take(next, w.n)
+		p.dequeue(next, 0)
+		close(w.granted)
+	}
+}
+
+func (p *Pool) dequeue(owner string, at int) {
+	if p.waiting[owner] = slices.Delete(p.waiting[owner], at, at+1); len(p.waiting[owner]) == 0 {
+		delete(p.waiting, owner)
+	}
+}

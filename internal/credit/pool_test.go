@@ -1,0 +1,83 @@
+package credit
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestAllows(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		held, n, free int64
+		want          bool
+	}{
+		{"up to three quarters alone", 74, 1, 26, true},
+		{"no more than that", 75, 1, 25, false},
+		{"a newcomer beside that", 0, 1, 25, true},
+		{"a newcomer takes all that is left", 0, 25, 25, true},
+		{"nobody takes more than is free", 0, 26, 25, false},
+		{"one large step does not pass the limit", 10, 70, 90, false},
+	} {
+		assert.Equal(t, c.want, Allows(c.held, c.n, c.free), c.name)
+	}
+}
+
+func takeAll(p *Pool, owner string) (n int) {
+	for p.Try(owner, 1) {
+		n++
+	}
+	return n
+}
+
+func TestPool_EachOwnerLeavesRoomForTheNext(t *testing.T) {
+	p := NewPool(1024)
+	assert.Equal(t, []int{768, 192, 48}, []int{takeAll(p, "a"), takeAll(p, "b"), takeAll(p, "c")})
+}
+
+func TestPool_BusyOwnersConvergeOnEqualParts(t *testing.T) {
+	p := NewPool(700)
+	takeAll(p, "a")
+	takeAll(p, "b")
+	for range 1000 {
+		for _, owner := range []string{"a", "b"} {
+			p.Release(owner, 1)
+			takeAll(p, owner)
+		}
+	}
+	assert.InDelta(t, 300, p.held["a"], 3)
+	assert.InDelta(t, 300, p.held["b"], 3)
+}
+
+func TestPool_AWaiterHoldsUpOnlyItsOwner(t *testing.T) {
+	p := NewPool(100)
+	require.True(t, p.Try("a", 70))
+	wait := func(ctx context.Context) chan error {
+		done := make(chan error, 1)
+		go func() { done <- p.Wait(ctx, "a", 10) }()
+		require.Eventually(t, func() bool {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			return len(p.waiting) == 1
+		}, time.Minute, time.Millisecond)
+		return done
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := wait(ctx)
+	assert.False(t, p.Try("a", 1))
+	require.NoError(t, p.Wait(t.Context(), "b", 5))
+	cancel()
+	assert.ErrorIs(t, <-done, context.Canceled)
+
+	done = wait(t.Context())
+	p.Release("a", 70)
+	require.NoError(t, <-done)
+	p.Release("a", 10)
+	p.Release("b", 5)
+	assert.Equal(t, int64(100), p.free)
+	assert.Empty(t, p.held)
+	assert.Empty(t, p.waiting)
+}
