@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// fairnessRun measures one tenant alone and beside an abusive one, by turns on one server.
+// fairnessRun measures one tenant alone and next to an abusive one, by turns on one server.
 type fairnessRun struct {
 	uploads, idle, rounds int
 	duration              time.Duration

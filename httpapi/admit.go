@@ -22,7 +22,7 @@ func (c *call) admit(claim admission.Claim, check admission.Check) error {
 	return nil
 }
 
-// admitREST admits an authorized request of the REST API. Open routes need no slot: they answer at once, and a probe
+// admitREST admits an authorized request of the REST API. Open routes need no slot: they never wait, and a probe
 // must always get through.
 func (c *call) admitREST() error {
 	needs := c.route.needs

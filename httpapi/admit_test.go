@@ -164,7 +164,7 @@ func TestRevocation_EndsAnUpload(t *testing.T) {
 	tokens.revoked.Store(true)
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(longEnough)))
 	r, err := nextReply(br, "PUT")
-	require.NoError(t, err, "the upload goes on")
+	require.NoError(t, err, "the upload continues")
 	wantError(t, r, 401, "unauthenticated")
 	assert.True(t, r.last)
 	assert.Empty(t, w.gw.puts)
@@ -185,14 +185,17 @@ func TestRevocation_EndsADownloadThatIsNotRead(t *testing.T) {
 }
 
 func TestRevocation_EndsBodyAndContextOfAnotherProtocol(t *testing.T) {
-	w, ended := signedProtocol(t, Config{RecheckInterval: 500 * time.Millisecond}, func(time.Time) error { return io.EOF })
+	revoked := func(time.Time) error { return io.EOF }
+	w, ended := signedProtocol(t, Config{RecheckInterval: 500 * time.Millisecond}, revoked)
 	_, br := w.send(withToken("PUT", "/signed", "")+"Transfer-Encoding: chunked\r\n\r\n", false)
 	assert.Equal(t, "unauthenticated", string(readReply(t, br, "PUT").body))
 	assert.ErrorIs(t, <-ended, context.Canceled)
 }
 
 func TestRevocation_IncludesALowerRoleOrAnotherTenant(t *testing.T) {
-	for secret, valid := range map[string]bool{"acme-rw": true, "acme-admin": true, "acme-ro": false, "umbrella": false} {
+	for secret, valid := range map[string]bool{
+		"acme-rw": true, "acme-admin": true, "acme-ro": false, "umbrella": false,
+	} {
 		assert.Equal(t, valid, tokenCheck(testBearers, secret, testBearers["acme-rw"])(time.Time{}) == nil, secret)
 	}
 }

@@ -274,7 +274,7 @@ func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err 
 func (c *call) answerBatch(a *batchAnswer, err error) {
 	status := fasthttp.StatusOK
 	text := a.text[:0]
-	if a.text == nil {
+	if a.spool.empty() {
 		text = append(text, `{"items":[`...)
 	}
 	text = append(text, `],"stored":`...)

@@ -36,7 +36,8 @@ type spool struct {
 }
 
 func (c *call) newSpool(part credit.Part) *spool {
-	sp := &spool{dir: c.s.cfg.SpoolDir, memory: c.share(part), disk: share{of: &c.s.spooled, owner: c.owner, part: part}}
+	sp := &spool{dir: c.s.cfg.SpoolDir, memory: c.share(part), disk: c.share(part)}
+	sp.disk.of = &c.s.spooled
 	sp.start.memory = &sp.memory
 	return sp
 }
@@ -119,6 +120,9 @@ func (s *spool) finish() error {
 	}
 	return s.lost
 }
+
+// empty reports whether nothing was added, or all of it is lost. Call finish first.
+func (s *spool) empty() bool { return len(s.start.data) == 0 && s.decoder == nil }
 
 // reader returns the spooled answer followed by end. Call settle first.
 func (s *spool) reader(end []byte) (r io.Reader, size int64) {

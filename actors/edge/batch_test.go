@@ -2,8 +2,10 @@ package edge_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -145,4 +147,25 @@ func TestPutBatch_WhatCameBeforeABrokenBodyIsStored(t *testing.T) {
 	// All memory came back: a body that needs the whole credit is taken.
 	_, err := n.Put(t.Context(), put("/models/large", content(5*model.MaxExtentBytes)))
 	require.NoError(t, err)
+}
+
+func TestPutBatch_StoresNothingOnceItsContextHasEnded(t *testing.T) {
+	n, _ := start(t, t.TempDir(), 0)
+	ctx, cancel := context.WithCancel(t.Context())
+	items := []*model.BatchItem{{Path: "/staged", Size: 1, Body: strings.NewReader("x")}}
+	err := n.PutBatch(ctx, &model.BatchRequest{
+		Tenant: model.DefaultTenant, Size: -1, Next: func() (it *model.BatchItem, _ error) {
+			if len(items) == 0 {
+				cancel()
+				return nil, io.EOF
+			}
+			it, items = items[0], nil
+			return it, nil
+		},
+	}, func(int, string, *messages.PutReply, error) {})
+	assert.Error(t, err)
+	assert.Never(t, func() bool {
+		_, err := n.Stat(t.Context(), model.DefaultTenant, "/staged", false)
+		return err == nil
+	}, 300*time.Millisecond, 10*time.Millisecond, "the staged item is stored")
 }

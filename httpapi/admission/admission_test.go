@@ -83,7 +83,8 @@ func TestStanding_Before(t *testing.T) {
 func TestHosts_Trusts(t *testing.T) {
 	hosts := Hosts{"node.example.com", "*.s3.example.com"}
 	for host, want := range map[string]bool{
-		"": true, "127.0.0.1:8880": true, "[::1]:8880": true, "localhost": true, "localhost.:1": true, "tiercel:80": true,
+		"": true, "127.0.0.1:8880": true, "[::1]:8880": true, "localhost": true, "localhost.:1": true,
+		"tiercel:80":  true,
 		"b.localhost": true, "host.docker.internal:1": true, "t-0.t.ns.svc.cluster.local": true,
 		"Node.Example.COM.:80": true, "b.s3.example.com": true,
 		"site.example": false, "site.example.:80": false, "ai.": false, "localhost.site.example": false,

@@ -13,7 +13,7 @@ import (
 type Check func(now time.Time) error
 
 // Session is the admission state of one connection, which has one request at a time. It belongs to the connection so
-// that a request needs no timer or context of its own. The zero value is ready to use; any goroutine may call it.
+// that a request needs no separate timer or context. The zero value is ready to use; any goroutine may call it.
 type Session struct {
 	revoked atomic.Pointer[model.Error] // never reset: the connection ends with the request
 

@@ -17,7 +17,7 @@ func TestAllows(t *testing.T) {
 	}{
 		{"up to three quarters alone", 74, 1, 26, true},
 		{"no more than that", 75, 1, 25, false},
-		{"a newcomer beside that", 0, 1, 25, true},
+		{"a newcomer after that", 0, 1, 25, true},
 		{"a newcomer takes all that is left", 0, 25, 25, true},
 		{"nobody takes more than is free", 0, 26, 25, false},
 		{"one large step does not pass the limit", 10, 70, 90, false},
