@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"strconv"
@@ -12,11 +13,12 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/admission"
 )
 
 // call is one request from begin to end:
 //
-//	begin ─▶ check (headers, target, limits) ─▶ handler ─▶ end
+//	begin ─▶ check (headers, target, host, authorize, admit) ─▶ handler ─▶ end
 //
 // A handler returns the error it wants answered, or has answered. Calls are
 // pooled: nothing may keep one, or what it holds, after end.
@@ -27,37 +29,45 @@ type call struct {
 	route *route
 	start time.Time
 
+	session *admission.Session // of the connection
+	owner   string             // whose share of the node the request counts against; set by admit
+	recheck admission.Check    // of its token; nil without one
+
 	params map[string]string // the query, if the route declares its parameters
 
-	h           headers
-	who         *model.Principal // the caller; nil before authorize, and if it is not known
-	path, query []byte           // of the target, as on the wire
-	id          []byte           // request id
-	idBuf       [maxRequestIDBytes]byte
-	scratch     []byte
-	digests     []digest   // of the body, as the headers say
-	body        *body      // nil until a handler reads it
-	streaming   bool       // a body stream will record the end of the request
-	withdrawn   bool       // only an Expect check; the handler records the request
-	longPath    bool       // only a file that S3 has stored can have the path
-	auditBody   []byte     // the JSON body, for the audit log
-	failed      model.Code // of the error that was answered
+	h                             headers
+	who                           *model.Principal // the caller; nil before authorize, and if it is not known
+	path, query                   []byte           // of the target, as on the wire
+	id                            []byte           // request id
+	idBuf                         [maxRequestIDBytes]byte
+	scratch                       []byte
+	digests                       []digest   // of the body, as the headers say
+	body                          *body      // nil until a handler reads it
+	reserved, reservedAnonymously share      // for bodies that another protocol buffers
+	streaming                     bool       // a body stream will record the end of the request
+	withdrawn                     bool       // only an Expect check; the handler records the request
+	longPath                      bool       // only a file that S3 has stored can have the path
+	auditBody                     []byte     // the JSON body, for the audit log
+	failed                        model.Code // of the error that was answered
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
 
 // handle makes a fasthttp handler of a route.
 func (s *Server) handle(rt *route) fasthttp.RequestHandler {
-	return func(ctx *fasthttp.RequestCtx) {
-		c := s.begin(ctx, rt)
-		defer c.end()
-		err := c.check()
-		if err == nil {
-			err = rt.serve(c)
-		}
-		if err != nil {
-			c.fail(err)
-		}
+	return func(ctx *fasthttp.RequestCtx) { s.serve(ctx, rt) }
+}
+
+// serve answers a request.
+func (s *Server) serve(ctx *fasthttp.RequestCtx, rt *route) {
+	c := s.begin(ctx, rt)
+	defer c.end()
+	err := c.check()
+	if err == nil {
+		err = rt.serve(c)
+	}
+	if err != nil {
+		c.fail(err)
 	}
 }
 
@@ -72,6 +82,9 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 		c.conn.beginResponse()
 		c.conn.linger.Store(false)
 		c.conn.meter.begin(s.traffic.ofRoute(rt))
+		c.session = &c.conn.session
+	} else {
+		c.session = new(admission.Session)
 	}
 	s.inFlight.Add(1)
 	return c
@@ -89,6 +102,9 @@ func (c *call) end() {
 			Code: model.CodeInternal, Message: "internal error; the log of this node says more under the request id",
 		})
 	}
+	if c.route.protocol != nil {
+		c.endProtocol()
+	}
 	if !c.withdrawn {
 		c.s.traffic.ofRoute(c.route).answered(c.ctx.Response.StatusCode(), c.start)
 		c.ctx.Response.Header.SetCanonical(headerRequestID, c.id)
@@ -99,13 +115,26 @@ func (c *call) end() {
 		c.route.metrics.observe(c.ctx.Response.StatusCode(), time.Since(c.start))
 	}
 	c.audit()
-	if !c.streaming {
-		c.s.inFlight.Add(-1)
+	c.finish()
+	if c.session.Revoked() != nil {
+		c.closeAfter()
 	}
+	c.session, c.owner, c.recheck = nil, "", nil
 	c.h.reset()
 	c.ctx, c.conn, c.route, c.path, c.query, c.who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.digests, c.body, c.longPath = nil, nil, false
 	calls.Put(c)
+}
+
+// endProtocol does for another protocol what the handlers of the REST API do themselves.
+func (c *call) endProtocol() {
+	if c.body != nil {
+		c.body.close()
+	}
+	c.reserved.close()
+	c.reservedAnonymously.close()
+	c.reserved, c.reservedAnonymously = share{}, share{}
+	c.route.metrics.countXMLError(&c.ctx.Response)
 }
 
 // leaveBody prepares for a body that was not read to its end. The answer must arrive although
@@ -127,28 +156,39 @@ func (c *call) leaveBody() {
 
 // check validates and authorizes a request. A request whose framing is in doubt ends its connection.
 func (c *call) check() error {
-	err := c.h.scan(c.ctx.Request.Header.RawHeaders())
+	err := c.h.scan(c.ctx.Request.Header.RawHeaders(), c.route.protocol != nil)
 	if saneRequestID(c.h.requestID) {
 		c.id = append(c.idBuf[:0], c.h.requestID...)
 	}
 	if err == nil {
 		err = c.h.checkVersion(c.ctx.Request.Header.Protocol())
 	}
-	if err == nil {
-		c.path, c.query, err = splitTarget(c.ctx.Request.Header.RequestURI())
-	}
-	if err == nil && !bytes.Equal(c.path, c.ctx.URI().PathOriginal()) {
-		err = badTarget("the request target can be read in two ways; begin it with a single %q", "/")
+	if err == nil && c.route.protocol == nil {
+		err = c.readTarget()
 	}
 	if err != nil {
 		c.closeAfter()
 		return err
 	}
-	if c.route.limited && c.s.inFlight.Load() > int64(c.s.cfg.MaxRequests) {
-		return model.Errorf(model.CodeOverloaded, "admit request",
-			"%d requests are under way, as many as are allowed; try again", c.s.cfg.MaxRequests)
+	if err := c.checkBrowser(); err != nil {
+		return c.refuse(err, "permission_denied")
 	}
-	return c.authorize()
+	if c.route.protocol != nil { // it authorizes by itself, and then calls Admit
+		return nil
+	}
+	if err := c.authorize(); err != nil {
+		return err
+	}
+	return c.admitREST()
+}
+
+// readTarget sets c.path and c.query.
+func (c *call) readTarget() (err error) {
+	c.path, c.query, err = splitTarget(c.ctx.Request.Header.RequestURI())
+	if err == nil && !bytes.Equal(c.path, c.ctx.URI().PathOriginal()) {
+		err = badTarget("the request target can be read in two ways; begin it with a single %q", "/")
+	}
+	return err
 }
 
 // closeAfter ends the connection after this answer, which is given time to arrive.
@@ -161,6 +201,15 @@ func (c *call) closeAfter() {
 
 // fail answers with an error.
 func (c *call) fail(err error) {
+	if revoked := c.session.Revoked(); revoked != nil && errors.Is(err, context.Canceled) {
+		err = revoked
+	}
+	if p := c.route.protocol; p != nil {
+		if err != errAnswered {
+			p.Reject(&c.ctx.Response, string(c.id), clientError(err))
+		}
+		return
+	}
 	if c.longPath && model.CodeOf(err) == model.CodeNotFound {
 		err = badTarget("the path has more than the %d bytes that are allowed, and no S3 object has it",
 			model.MaxPathBytes)
