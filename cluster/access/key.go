@@ -11,8 +11,9 @@ import (
 	"tiercel/cluster/model"
 )
 
-// DefaultKey is the access key, and the secret key, of a node without authentication.
-const DefaultKey = "tiercel"
+// DefaultKeys are the access keys of a node without authentication. Each is its own secret key. Some clients reject a
+// secret as short as the second, which older versions documented.
+var DefaultKeys = []string{"tiercel-dev", "tiercel"}
 
 // Key is an S3 key pair. Checking a signature needs the secret, so it is stored unhashed. Hash covers both keys.
 type Key struct {

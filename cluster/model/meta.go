@@ -116,7 +116,8 @@ func MetaBytes(stored map[string]string) (size int) {
 
 // CheckContentType returns invalid_argument unless a Content-Type is printable ASCII of at most MaxContentTypeBytes.
 func CheckContentType(value string) error {
-	if len(value) > MaxContentTypeBytes || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
+	unprintable := func(r rune) bool { return r < ' ' || r > '~' }
+	if len(value) > MaxContentTypeBytes || strings.ContainsFunc(value, unprintable) {
 		return Errorf(CodeInvalidArgument, "check metadata",
 			"the Content-Type must be printable ASCII, and have at most %d bytes", MaxContentTypeBytes)
 	}

@@ -20,7 +20,7 @@ it, and no other user of the machine may read the file. Give the same file to ev
 server sees within seconds that it has changed.
 
 Roles, tenants and the cluster mean the same as for tokens ('tiercel token --help').
-Without --auth-tokens there is one key: access key tiercel, secret key tiercel.`,
+Without --auth-tokens the access key and the secret key are both tiercel-dev.`,
 		Example: `  tiercel key create --name backup --role read-write --tenant acme
   tiercel key list
   tiercel key revoke backup`,

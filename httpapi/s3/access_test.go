@@ -22,13 +22,6 @@ func TestPolicy_ADenyHoldsOnEveryPath(t *testing.T) {
 	s := newSite(t)
 	s.setPolicy(says(deny, "*", "*", "/shut/*"), says(deny, "*", "*", "/dir/"), says(allow, "writer", "*", "/*"))
 	s.want("", "writer", "PUT /other", "")
-	for r := range objectActions {
-		query := strings.Replace(r.subresource, "uploadId", "uploadId=1", 1)
-		if r == (route{"PUT", "uploadId"}) {
-			query += "&partNumber=1"
-		}
-		s.want(forbidden, "writer", r.method+" /pail/shut/a?"+query, someTags)
-	}
 	for _, line := range []string{"GET pail.s3.example/shut/a", "PUT /pail/shut/%2Ax", "PUT /pail/dir/"} {
 		s.want(forbidden, "admin", line, "")
 	}
@@ -57,11 +50,6 @@ func TestPolicy_ADenyHoldsOnEveryPath(t *testing.T) {
 func TestPolicy_ADenyOfEverythingLeavesAnAdminThePolicy(t *testing.T) {
 	s := newSite(t)
 	s.setPolicy(says(deny, "*", "*", ""))
-	for r := range bucketActions {
-		if r.method != "POST" {
-			s.want(forbidden, "writer", r.method+" /pail?"+r.subresource, "<CreateBucketConfiguration/>")
-		}
-	}
 	s.want(forbidden, "admin", "GET /pail", "")
 	assert.Contains(t, s.want("", "admin", "GET /pail?policyStatus", ""), "<IsPublic>false")
 	s.want("", "admin", "DELETE /pail?policy", "")
@@ -185,18 +173,4 @@ func TestCORS_FollowsTheRulesOfTheTenantThatARequestIsAbout(t *testing.T) {
 	s.want(forbidden, "", "GET /pail?cors&tenant=acme", "", origin)
 	s.want("", "acme", "DELETE /pail?cors", "")
 	s.want("AccessForbidden", "", "OPTIONS "+presigned, "", origin, method)
-}
-
-func TestACL_OnlyThePrivateOneIsAccepted(t *testing.T) {
-	s := newSite(t)
-	for _, path := range []string{"/pail", "/pail/open/a"} {
-		acl := s.want("", "reader", "GET "+path+"?acl", "")
-		s.want("", "writer", "PUT "+path+"?acl", acl)
-		s.want("", "writer", "PUT "+path+"?acl", "", "X-Amz-Acl: private")
-		s.want(forbidden, "reader", "PUT "+path+"?acl", acl)
-		s.want(errOtherACL.Code, "writer", "PUT "+path+"?acl", strings.ReplaceAll(acl, "default", "acme"))
-		s.want(errOtherACL.Code, "writer", "PUT "+path, "", "X-Amz-Acl: public-read")
-		s.want(errOtherACL.Code, "writer", "PUT "+path, "", "X-Amz-Grant-Read: id=acme")
-	}
-	s.want("NoSuchKey", "reader", "GET /pail/none?acl", "")
 }

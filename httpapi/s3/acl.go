@@ -25,8 +25,8 @@ const (
 
 var errOtherACL = s3err.New(http.StatusBadRequest, "AccessControlListNotSupported", "The bucket does not allow ACLs.")
 
-// publicMark returns the value of metaACL that makes the object at a path public. It names the path, so a copy or a move
-// through any interface is private.
+// publicMark returns the value of metaACL that makes the object at a path public. It names the path, so a copy or a
+// move through any interface is private.
 func publicMark(path string) string {
 	return fmt.Sprintf("%s:%.8x", publicRead, sha256.Sum256([]byte(path)))
 }

@@ -27,7 +27,8 @@ func (r *request) listBuckets() error {
 	text := cmp.Or(r.param("max-buckets"), strconv.Itoa(maxBucketsListed))
 	most, err := strconv.Atoi(text)
 	if err != nil || most < 1 || most > maxBucketsListed {
-		return s3err.InvalidArgument("max-buckets", text, "Argument max-buckets must be an integer between 1 and 10000.")
+		return s3err.InvalidArgument("max-buckets", text,
+			"Argument max-buckets must be an integer between 1 and 10000.")
 	}
 	prefix, after, region := r.param("prefix"), r.param("continuation-token"), r.param("bucket-region")
 	records := make(map[string]*messages.FileRow)
@@ -121,7 +122,7 @@ func (r *request) createBucket() error {
 	return err
 }
 
-// deleteBucket removes an empty bucket with its uploads and rules, so that a new bucket of its name starts without them.
+// deleteBucket removes an empty bucket with its uploads and rules, so that a new one starts without them.
 func (r *request) deleteBucket() error {
 	empty, err := r.isEmpty(r.bucket)
 	if err != nil {

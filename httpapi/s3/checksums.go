@@ -100,8 +100,8 @@ func (r *request) algorithmIn(field string) (checksum.Algorithm, error) {
 	name := r.field(field)
 	algorithm, known := checksum.Parse(name)
 	if name != "" && !known {
-		return "", s3err.InvalidRequest("Checksum algorithm provided is unsupported. Please try again with any of the " +
-			"valid types: [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]")
+		return "", s3err.InvalidRequest("Checksum algorithm provided is unsupported. Please try again with any of " +
+			"the valid types: [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]")
 	}
 	return algorithm, nil
 }

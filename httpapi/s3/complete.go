@@ -187,8 +187,8 @@ func (c *completion) errPart(p *namedPart) error {
 // chooseParts returns the stored parts that a client names, if they are as it describes them.
 func (c *completion) chooseParts(upload *messages.FileRow) (chosen []*messages.FileRow, err error) {
 	if _, kind := announced(upload); c.kind != "" && kind != "" && c.kind != kind {
-		return nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request must "+
-			"use the same checksum mode.", kind)
+		return nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request "+
+			"must use the same checksum mode.", kind)
 	}
 	stored, _, err := c.parts(c.uploadID()).List(c.ctx, 0, maxParts)
 	if err != nil {

@@ -80,6 +80,9 @@ func (r *request) newContent() (c *content, err error) {
 		c.body = r.form.File
 		return c, nil
 	}
+	if r.op.body != bodyContent && strings.HasPrefix(r.field("x-amz-content-sha256"), "STREAMING-") {
+		return nil, s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
+	}
 	payload, err := signature.OpenPayload(r.front.Body(), &r.http.Request.Header, r.signed)
 	if err != nil {
 		return nil, err

@@ -163,7 +163,8 @@ func (c *copying) copyContent(
 // change replaces the attributes of a file.
 func (c *copying) change(row *messages.FileRow, req *model.PutRequest) (*messages.FileRow, error) {
 	return c.compose(&messages.ComposeFile{
-		Directory: path.Dir(req.Path), Parts: []*messages.ComposePart{{Name: path.Base(req.Path), Version: row.Version}},
+		Directory: path.Dir(req.Path),
+		Parts:     []*messages.ComposePart{{Name: path.Base(req.Path), Version: row.Version}},
 		File: &messages.FileAttributes{
 			Tenant: c.Tenant, Path: req.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: req.ContentType,
 			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
@@ -229,8 +230,8 @@ func parseSourceRange(header string, size uint64) (span, error) {
 		return span{}, s3err.InvalidArgument(field, header, "The %s value must be of the form bytes=first-last where "+
 			"first and last are the zero-based offsets of the first and last bytes to copy", field)
 	case to >= size:
-		return span{}, s3err.InvalidArgument(field, header, "Range specified is not valid for source object of size: %d",
-			size)
+		return span{}, s3err.InvalidArgument(field, header,
+			"Range specified is not valid for source object of size: %d", size)
 	}
 	return span{from, to - from + 1}, nil
 }

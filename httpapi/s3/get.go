@@ -104,7 +104,8 @@ func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial 
 	}
 	if header := r.field("range"); header != "" {
 		current := r.field("if-range")
-		if at, isDate := parseDate(current); current == "" || current == etagOf(row) || isDate && at.Equal(modified(row)) {
+		at, isDate := parseDate(current)
+		if current == "" || current == etagOf(row) || isDate && at.Equal(modified(row)) {
 			if s, partial, err = parseRange(header, row.SizeBytes); partial || err != nil {
 				return s, partial, sum{}, err
 			}
@@ -167,8 +168,8 @@ func (r *request) getAttributes() error {
 	const field = "x-amz-object-attributes"
 	wanted := strings.FieldsFunc(r.field(field), func(c rune) bool { return c == ',' || c == ' ' })
 	if len(wanted) == 0 {
-		return s3err.InvalidRequest("The %s header specifying the attributes to be retrieved is either missing or empty",
-			field)
+		return s3err.InvalidRequest(
+			"The %s header specifying the attributes to be retrieved is either missing or empty", field)
 	}
 	if slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(attributeNames, name) }) {
 		return s3err.InvalidArgument(field, r.field(field), "Invalid attribute name specified.")

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -94,7 +93,7 @@ func parseSource(text string) (*object, error) {
 		return nil, bad("encoding")
 	case !isBucketName(o.bucket):
 		return nil, bad("bucket name")
-	case o.key == "" || slices.ContainsFunc(strings.Split(o.key, "/"), func(s string) bool { return s == "." || s == ".." }):
+	case o.key == "" || strings.Contains("/"+o.key+"/", "/./") || strings.Contains("/"+o.key+"/", "/../"):
 		return nil, bad("object key")
 	case versioned && version == "":
 		return nil, errVersionID("")

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -12,12 +11,6 @@ import (
 	"tiercel/messages"
 )
 
-type inlineExtents struct{ Store }
-
-func (inlineExtents) Extents(_ context.Context, _, _ string, row *messages.FileRow) ([]*messages.Extent, error) {
-	return row.Extents, nil
-}
-
 func extentsOf(size uint64) (extents []*messages.Extent) {
 	for ; size > 0; size -= min(size, model.MaxExtentBytes) {
 		extents = append(extents, &messages.Extent{BodyBytes: min(size, model.MaxExtentBytes)})
@@ -26,10 +19,10 @@ func extentsOf(size uint64) (extents []*messages.Extent) {
 }
 
 func TestTheSizesOfPartsAreFoundAgain(t *testing.T) {
-	c, random := &caller{files: &files{Config: Config{Store: inlineExtents{}}}}, rand.New(rand.NewPCG(1, 2))
+	c, random := &request{Server: New(Config{Store: &rowStore{}}), object: &object{}}, rand.New(rand.NewPCG(1, 2))
 	anySize := func(int) uint64 { return 5<<20 + random.Uint64N(16<<20) }
 	for _, test := range []struct {
-		form  string
+		form  model.SystemKey
 		parts int
 		size  func(i int) uint64
 	}{
@@ -39,7 +32,7 @@ func TestTheSizesOfPartsAreFoundAgain(t *testing.T) {
 		{metaPartSizes, 800, anySize},
 		{metaPartExtents, maxParts, anySize},
 	} {
-		object := &messages.FileRow{Meta: map[string]string{metaETag: fmt.Sprint("0-", test.parts)}}
+		object := &messages.FileRow{Meta: map[string]string{string(metaETag): fmt.Sprint("0-", test.parts)}}
 		var parts []*messages.FileRow
 		var want []uint64
 		for i := range test.parts {
@@ -49,14 +42,14 @@ func TestTheSizesOfPartsAreFoundAgain(t *testing.T) {
 			object.SizeBytes, object.Extents = object.SizeBytes+size, append(object.Extents, parts[i].Extents...)
 		}
 		addLayout(object.Meta, parts, true)
-		require.Contains(t, object.Meta, test.form)
-		require.Less(t, len(object.Meta[test.form])+len(object.Meta[metaPartSums]), maxLayoutBytes)
-		got, err := c.partSizes(t.Context(), "/b/k", object)
+		require.Contains(t, object.Meta, string(test.form))
+		require.Less(t, len(test.form.In(object.Meta))+len(metaPartSums.In(object.Meta)), maxLayoutBytes)
+		got, err := c.partSizes(object)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 
 		object.Extents = extentsOf(object.SizeBytes)
-		_, err = c.partSizes(t.Context(), "/b/k", object)
+		_, err = c.partSizes(object)
 		require.Equal(t, test.form == metaPartExtents, err != nil, "a rewritten object must not yield wrong parts")
 	}
 }

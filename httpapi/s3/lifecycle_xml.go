@@ -71,7 +71,8 @@ func unsupportedRule(part string) error {
 }
 
 func malformedRule(why string) error {
-	return s3err.New(http.StatusBadRequest, s3err.MalformedXML.Code, "the lifecycle configuration is malformed: %s", why)
+	return s3err.New(http.StatusBadRequest, s3err.MalformedXML.Code,
+		"the lifecycle configuration is malformed: %s", why)
 }
 
 func badRule(format string, args ...any) error {

@@ -65,9 +65,9 @@ type objectEntry struct {
 
 // page is one page of a bucket.
 type page struct {
-	listing
 	Name    string
 	MaxKeys int
+	listing
 	Entries []objectEntry
 
 	next   string // the last key or common prefix, if there are more

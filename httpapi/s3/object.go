@@ -166,7 +166,8 @@ func (r *request) compose(m *messages.ComposeFile) (*messages.FileRow, error) {
 // setAttribute changes one system attribute of the request's object, which must exist. Its version and time stay.
 func (r *request) setAttribute(key model.SystemKey, value string) error {
 	change := &messages.ChangeVersion{
-		Tenant: r.Tenant, Path: r.path, Action: messages.ChangeVersion_SET_META, MetaName: string(key), MetaValue: value,
+		Tenant: r.Tenant, Path: r.path, Action: messages.ChangeVersion_SET_META,
+		MetaName: string(key), MetaValue: value,
 	}
 	if r.version != "" {
 		change.VersionId = r.row.VersionID()

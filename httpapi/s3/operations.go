@@ -1,6 +1,9 @@
 package s3
 
-import "net/http"
+import (
+	"net/http"
+	"slices"
+)
 
 // operation is one operation of S3.
 type operation struct {
@@ -54,8 +57,12 @@ const (
 
 // operations returns the table of all operations. A request that matches no row changes nothing.
 func operations() []operation {
+	return slices.Concat(bucketOperations(), objectOperations(), absentOperations())
+}
+
+func bucketOperations() []operation {
 	type r = *request
-	return append([]operation{
+	return []operation{
 		{"ListBuckets", "GET service", "", "", anyBucket, bodyNone, r.listBuckets},
 		{"Preflight", "OPTIONS bucket", "", "", preflight, bodyNone, r.preflight},
 		{"Preflight", "OPTIONS object", "", "", preflight, bodyNone, r.preflight},
@@ -107,7 +114,12 @@ func operations() []operation {
 			r.putVersioning},
 		{"GetObjectLockConfiguration", "GET bucket?object-lock", "GetBucketObjectLockConfiguration", "", standard,
 			bodyNone, r.getLockConfiguration},
+	}
+}
 
+func objectOperations() []operation {
+	type r = *request
+	return []operation{
 		{"GetObject", "GET object", getObject, getVersion, standard, bodyNone, r.getObject},
 		{"HeadObject", "HEAD object", getObject, getVersion, standard, bodyNone, r.getObject},
 		{"GetObjectAttributes", "GET object?attributes", getAttributes, "GetObjectVersionAttributes", standard,
@@ -133,7 +145,7 @@ func operations() []operation {
 		{"ListParts", "GET object?uploadId", "ListMultipartUploadParts", "", standard, bodyNone, r.listParts},
 		{"ListMultipartUploads", "GET bucket?uploads", "ListBucketMultipartUploads", "", standard, bodyNone,
 			r.listUploads},
-	}, absentOperations()...)
+	}
 }
 
 // The actions that access.go refers to.

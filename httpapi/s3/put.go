@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"encoding/xml"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -116,7 +115,7 @@ func (r *request) postObject() error {
 		r.http.SetStatusCode(http.StatusSeeOther)
 	case status == "201":
 		r.http.SetStatusCode(http.StatusCreated)
-		return r.replyNamed(xml.Name{Local: "PostResponse"}, struct{ Location, Bucket, Key, ETag string }{
+		return r.reply("PostResponse", struct{ Location, Bucket, Key, ETag string }{
 			r.location(), r.bucket, r.key, etagOf(row),
 		})
 	case status != "200":

@@ -3,49 +3,17 @@ package s3
 import (
 	"crypto/hmac"
 	"crypto/sha1"
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"fmt"
-	"io"
 	"net/url"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/stretchr/testify/require"
 )
 
 // These tests repeat faults that users of other S3 servers have reported.
-
-func TestSignedChunks(t *testing.T) {
-	s := newSite(t)
-	const payload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
-	req := s.request("", "PUT /pail/a", "", "X-Amz-Content-Sha256: "+payload, "X-Amz-Decoded-Content-Length: 4")
-	keys := aws.Credentials{AccessKeyID: "writer", SecretAccessKey: "secret"}
-	require.NoError(t, signer().SignHTTP(t.Context(), keys, req, payload, "s3", Region, time.Now()))
-	a, _ := parseAuthorization(req.Header.Get("Authorization"))
-	chunk := func(data string) string {
-		h := hmac.New(sha256.New, new(signingKeys).key(&a, "secret").derived)
-		fmt.Fprintf(h, "AWS4-HMAC-SHA256-PAYLOAD\n%s\n%s\n%s\n%s\n%x",
-			req.Header.Get("X-Amz-Date"), a.scope, a.signature, emptyPayload, sha256.Sum256([]byte(data)))
-		a.signature = hex.EncodeToString(h.Sum(nil))
-		return fmt.Sprintf("%x;chunk-signature=%s\r\n%s\r\n", len(data), a.signature, data)
-	}
-	send := func(code, body string) {
-		req.Body, req.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
-		s.answers(code, req)
-	}
-	whole := chunk("good") + chunk("")
-	for end := range len(whole) {
-		send("IncompleteBody", whole[:end])
-	}
-	send("IncompleteBody", "-"+whole)
-	send("SignatureDoesNotMatch", strings.Replace(whole, "good", "evil", 1))
-	require.NotContains(t, s.store.rows, "default/pail/a")
-	send("", whole)
-}
 
 func TestSignatureV2_AParameterCannotBeHidden(t *testing.T) {
 	s := newSite(t)
@@ -63,7 +31,7 @@ func TestAttributesInTheQueryAreKept(t *testing.T) {
 	s := newSite(t)
 	const line = "PUT /pail/a?x-amz-meta-team=blue&X-Amz-Tagging=a%3Db"
 	s.want("", "writer", line, "")
-	require.Subset(t, s.store.rows["default/pail/a"].Meta, map[string]string{"team": "blue", metaTags: "a=b"})
+	require.Subset(t, s.store.rows["default/pail/a"].Meta, map[string]string{"team": "blue", string(metaTags): "a=b"})
 	s.want("InvalidArgument", "writer", "PUT /pail/a?x-amz-meta-a%0Ab=c", "")
 	s.setPolicy(says(deny, "*", "PutObjectTagging", "/*"))
 	s.want(forbidden, "writer", line, "")

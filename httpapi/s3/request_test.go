@@ -1,7 +1,10 @@
 package s3
 
 import (
+	"crypto/rand"
 	"io"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,28 +19,19 @@ func TestAnUnknownOperationIsNotTakenForAPlainOne(t *testing.T) {
 	for _, line := range []string{
 		"PUT /pail/a?foo", "PUT /pail/a?foo=1", "PUT /pail/a?renameObject", "PUT /pail/a?policy",
 		"PUT /pail/a?versionId=1",
-		"PUT /pail/a?uploads", "PUT /pail/a?X-Amz-Copy-Source=pail/open/a", "PUT /pail/a?x-amz-write-offset-bytes=1",
+		"PUT /pail/a?uploads", "PUT /pail/a?x-amz-write-offset-bytes=1",
 		"DELETE /pail/open/a?acl", "DELETE /pail/open/a?partNumber=1", "DELETE pail.s3.example/open/a?cors",
-		"DELETE /empty?something", "DELETE /empty?versioning", "DELETE /empty?versionId=1", "PUT /new?abac",
+		"DELETE /empty?something", "DELETE /empty?versioning", "DELETE /empty?versionId=1", "PUT /pail?abac",
 		"POST /pail?metadataTable", "GET /pail?session", "GET /pail/open/a?torrent",
 	} {
 		s.want("NotImplemented", "writer", line, "")
 	}
 	s.want("NotImplemented", "writer", "PUT /pail/open/a", "more", "X-Amz-Write-Offset-Bytes: 0")
-	s.want("InvalidArgument", "writer", "DELETE /empty//", "")
 	s.want("InvalidArgument", "writer", "DELETE /pail?cors&policy", "")
 	assert.Equal(t, writes, s.store.writes)
 	for _, line := range []string{"PUT /pail/a?x-id=PutObject", "GET /pail/a?v=2", "GET /pail?prefix=&delimiter="} {
 		s.want("", "writer", line, "")
 	}
-}
-
-func TestAClientOfAnotherRegionIsToldOurs(t *testing.T) {
-	s := newSite(t)
-	response := s.answers("AuthorizationHeaderMalformed",
-		s.sign(s.request("", "GET /pail", ""), "writer", "auto", time.Now()))
-	assert.Contains(t, string(response.Body()), "<Region>us-east-1</Region>")
-	assert.Equal(t, Region, string(response.Header.Peek("x-amz-bucket-region")))
 }
 
 // pausedBody calls pause before its first byte.
@@ -65,21 +59,61 @@ func TestClockSkewIsCheckedBeforeTheBody(t *testing.T) {
 	})
 }
 
-func TestFormsUnderWayShareALimit(t *testing.T) {
+func TestOnlyTheContentOfAnObjectMayBeLarge(t *testing.T) {
 	s := newSite(t)
-	body, header := formOf(map[string]string{"key": "a"})
-	var post func(room int)
-	post = func(room int) {
-		req := s.request("", "POST /pail", body, header)
-		req.ContentLength = maxRequestBytes
-		if room == 0 {
-			s.answers("SlowDown", req)
+	for _, op := range operations() {
+		if op.body <= 0 {
+			continue
+		}
+		req := s.requestFor(&op, "", "")
+		req.ContentLength = int64(op.body) + 1
+		s.answers("EntityTooLarge", s.sign(req, "admin", Region, time.Now()))
+		assert.Zero(t, s.front.reserved, op.name)
+
+		req = s.requestFor(&op, "", "")
+		req.ContentLength, req.Body = -1, io.NopCloser(rand.Reader)
+		s.answers("EntityTooLarge", s.sign(req, "admin", Region, time.Now()))
+		assert.EqualValues(t, op.body, s.front.reserved, op.name)
+	}
+}
+
+func TestEncryptionIsRejectedHoweverItIsAskedFor(t *testing.T) {
+	s, header := newSite(t), "X-Amz-Server-Side-Encryption"
+	s.want("NotImplemented", "writer", "PUT /pail/a", "", header+": AES256")
+	s.want("NotImplemented", "writer", "POST /pail/a?uploads&"+header+"=AES256", "")
+	s.want("InvalidArgument", "writer", "PUT /pail/a", "", header+"-Customer-Key: a")
+	s.want("InvalidArgument", "writer", "GET /pail/open/a", "", header+": AES256")
+	body, form := signedForm(map[string]string{"key": "a", "x-amz-server-side-encryption-aws-kms-key-id": "a"})
+	s.want("InvalidArgument", "", "POST /pail", body, form)
+	assert.NotContains(t, s.store.rows, "default/pail/a")
+}
+
+func TestABodyThatDoesNotMatchItsChecksumIsNotStored(t *testing.T) {
+	s := newSite(t)
+	for _, body := range []string{"", "content"} {
+		for _, header := range []string{"Content-MD5: 2B2M2Y8AsgTpgAmY7PhCfg==", "X-Amz-Checksum-Crc32: BAAAAA=="} {
+			for _, line := range []string{"PUT /pail/a", "PUT /pail?tagging"} {
+				s.answers("BadDigest", s.sign(s.request("", line, body, header), "writer", Region, time.Now()))
+			}
+		}
+	}
+	assert.NotContains(t, s.store.rows, "default/pail/a")
+}
+
+func FuzzRequest(f *testing.F) {
+	f.Add("PUT", "/pail/a?tagging", "X-Amz-Copy-Source", "pail/open/a", someTags)
+	f.Add("POST", "/pail?delete", "Origin", "https://app", deleteBoth)
+	f.Add("GET", "/pail/open/a?partNumber=1", "Range", "bytes=0-", "")
+	f.Add("GET", "/pail?versions&key-marker=%2F", "If-Match", "*", "")
+	f.Add("PUT", "/pail?lifecycle", "X-Amz-Acl", "private", configOf(enabled+oneDay))
+	f.Fuzz(func(t *testing.T, method, target, name, value, body string) {
+		req, err := http.NewRequest(method, "http://node/"+strings.TrimPrefix(target, "/"), strings.NewReader(body))
+		if err != nil {
 			return
 		}
-		req.Body = &pausedBody{req.Body, func() { post(room - 1) }}
-		s.answers(forbidden, req)
-	}
-	for range 2 { // the room is given back
-		post(maxFormsBytes / maxRequestBytes)
-	}
+		s := newSite(t)
+		req.Header.Set(name, value)
+		_, code := s.send(s.sign(req, "writer", Region, time.Now()))
+		assert.NotEqual(t, "InternalError", code)
+	})
 }

@@ -123,7 +123,8 @@ func (r *request) checkParams(subresource string) error {
 			known = r.key != "" && r.op != nil && r.op.versionAction != ""
 		case name == "partNumber" && r.method == http.MethodPut && r.key != "":
 			if known = true; subresource != "uploadId" {
-				return s3err.InvalidArgument(name, p.Value, "This operation does not accept partNumber without uploadId")
+				return s3err.InvalidArgument(name, p.Value,
+					"This operation does not accept partNumber without uploadId")
 			}
 		case name == "id":
 			known = r.key == "" && subresource != ""

@@ -86,7 +86,7 @@ func (r *request) putPublicAccessBlock() error {
 		return model.Errorf(model.CodeConflict, "change bucket", "a public access block needs cluster version %d, and "+
 			"the cluster works as version %d until all of its nodes are upgraded", publicBlockSince, version)
 	}
-	text, err := encodeXML(xml.Name{Space: namespace, Local: rootPublicBlock}, in)
+	text, err := encodeXML(rootPublicBlock, in)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (r *request) putPublicAccessBlock() error {
 
 const (
 	rootOwnership = "OwnershipControls"
-	// ownerEnforced disables ACLs. The other two values do not differ here, because only a tenant writes to its buckets.
+	// ownerEnforced disables ACLs. The other two values do not differ here: the tenant owns every object.
 	ownerEnforced = "BucketOwnerEnforced"
 )
 

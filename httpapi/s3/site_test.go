@@ -2,20 +2,20 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/hmac"
 	"crypto/md5"
+	"crypto/sha1"
 	"encoding/base64"
 	"encoding/xml"
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"mime/multipart"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -25,81 +25,18 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/s3/policy"
 	"tiercel/messages"
 )
-
-// rowStore keeps the rows of files by tenant and path, and no content.
-type rowStore struct {
-	Store
-	mu            sync.Mutex
-	rows          map[string]*messages.FileRow
-	rules         []*messages.LifecycleRule // of all tenants
-	writes, lists uint64
-	afterList     func() // called once, between the next list and its reply
-}
-
-func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
-	if _, err := io.Copy(io.Discard, req.Body); err != nil {
-		return nil, err
-	}
-	old := s.rows[req.Tenant+req.Path]
-	if req.MustNotExist && old != nil || req.IfMatch && !slices.Contains(req.Versions, old.GetVersion()) {
-		return nil, model.Errorf(model.CodePreconditionFailed, "put", "another version")
-	}
-	s.writes++
-	row := &messages.FileRow{Version: s.writes, Meta: req.Meta, ModifiedUnixMs: int64(s.writes) * 1000}
-	if req.Late != nil {
-		row.Meta = with(row.Meta, req.Late())
-	}
-	s.rows[req.Tenant+req.Path] = row
-	return &messages.PutReply{Row: row}, nil
-}
-
-func (s *rowStore) StatVersion(_ context.Context, tenant, path string, _ uint64, _ bool) (*messages.StatReply, error) {
-	if row := s.rows[tenant+path]; row != nil {
-		return &messages.StatReply{Row: row}, nil
-	}
-	return nil, model.Errorf(model.CodeNotFound, "stat", "no such file")
-}
-
-func (*rowStore) Content(context.Context, string, string, *messages.FileRow, uint64, uint64) (io.ReadCloser, error) {
-	return io.NopCloser(strings.NewReader("")), nil
-}
-
-func (s *rowStore) Delete(
-	_ context.Context, tenant, path string, _ *messages.Conditions,
-) (*messages.CommandResult, error) {
-	s.mu.Lock() // only DeleteObjects calls the store from several goroutines
-	defer s.mu.Unlock()
-	s.writes++
-	delete(s.rows, tenant+path)
-	return &messages.CommandResult{}, nil
-}
-
-func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
-	s.mu.Lock()
-	s.lists++
-	reply := &messages.ListReply{}
-	for _, name := range slices.Sorted(maps.Keys(s.rows)) {
-		if strings.HasPrefix(name, req.Tenant+req.Prefix) {
-			reply.Files = append(reply.Files, &messages.ListedFile{Path: name[len(req.Tenant):], Row: s.rows[name]})
-		}
-	}
-	s.mu.Unlock()
-	if then := s.afterList; then != nil {
-		s.afterList = nil
-		then()
-	}
-	return reply, nil
-}
 
 // namedKeys has keys whose access key is their name.
 type namedKeys map[string]model.Principal
 
-func (k namedKeys) Key(access string, now time.Time) (string, *model.Principal, error) {
+func (k namedKeys) Key(access string, _ time.Time) (string, *model.Principal, error) {
 	who, known := k[access]
 	if !known {
-		return nobody{}.Key(access, now)
+		return "", nil, model.Errorf(model.CodeUnauthenticated, "authenticate", "unknown")
 	}
 	who.Name = access
 	return "secret", &who, nil
@@ -110,7 +47,9 @@ func (k namedKeys) Key(access string, now time.Time) (string, *model.Principal, 
 type site struct {
 	t       *testing.T
 	store   *rowStore
-	handler fasthttp.RequestHandler
+	server  *Server
+	keys    namedKeys
+	front   *front // of the last request
 	refused []string
 }
 
@@ -126,17 +65,15 @@ func newSite(t *testing.T) *site {
 
 func siteOf(t *testing.T, store *rowStore) *site {
 	s := &site{t: t, store: store}
-	var err error
-	s.handler, err = New(Config{
+	s.keys = namedKeys{
+		"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
+		"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
+	}
+	s.server = New(Config{
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
-		Keys: namedKeys{
-			"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite},
-			"reader": {Role: model.RoleReadOnly},
-			"acme":   {Role: model.RoleReadWrite, Tenant: "acme"},
-		},
+		Keys:    s.keys,
 		Refused: func(name, _, path, _, _ string) { s.refused = append(s.refused, name+" "+path) },
 	})
-	require.NoError(t, err)
 	return s
 }
 
@@ -181,28 +118,61 @@ func (s *site) presigned(key, line string) string {
 	return req.Method + " " + strings.TrimPrefix(url, "http://")
 }
 
-// answers sends a request and requires an error code, or success for "".
-func (s *site) answers(code string, req *http.Request) *fasthttp.Response {
-	s.t.Helper()
+// front is the server's side of a request.
+type front struct {
+	body     io.Reader
+	caller   pipeline.Caller
+	reserved int64
+}
+
+func (*front) ID() string               { return "id-1" }
+func (*front) Context() context.Context { return context.Background() }
+func (f *front) Body() io.Reader        { return f.body }
+
+func (f *front) Admit(c pipeline.Caller) error {
+	f.caller = c
+	return nil
+}
+
+func (f *front) Reserve(bytes int64) error {
+	f.reserved += bytes
+	return nil
+}
+
+// send returns the response to a request, and the code of its error or "".
+func (s *site) send(req *http.Request) (response *fasthttp.Response, code string) {
 	ctx := &fasthttp.RequestCtx{}
 	conn, _ := net.Pipe()
 	ctx.Init2(conn, nil, false)
 	ctx.SetRemoteAddr(&net.TCPAddr{IP: net.IPv4(10, 1, 2, 3)})
 	ctx.Request.Header.SetMethod(req.Method)
 	ctx.Request.Header.SetHost(req.Host)
-	ctx.Request.SetRequestURI(req.URL.RequestURI())
+	ctx.Request.Header.SetRequestURI(cmp.Or(req.RequestURI, req.URL.RequestURI()))
 	for name := range req.Header {
 		ctx.Request.Header.Set(name, req.Header.Get(name))
 	}
-	ctx.Request.SetBodyStream(req.Body, int(req.ContentLength))
-	s.handler(ctx)
+	ctx.Request.Header.SetContentLength(int(req.ContentLength))
+	s.front = &front{body: req.Body}
+	s.server.Serve(ctx, s.front)
 	var failed struct{ Code string }
-	if ctx.Response.StatusCode() >= 300 {
+	if ctx.Response.StatusCode() >= 400 {
 		require.NoError(s.t, xml.Unmarshal(ctx.Response.Body(), &failed))
 	}
-	require.Equal(s.t, code, failed.Code, "%s %s: %s", req.Method, req.URL, ctx.Response.Body())
-	return &ctx.Response
+	return &ctx.Response, failed.Code
 }
+
+// answers sends a request and requires an error code, or success for "".
+func (s *site) answers(code string, req *http.Request) *fasthttp.Response {
+	s.t.Helper()
+	response, got := s.send(req)
+	require.Equal(s.t, code, got, "%s %s: %s", req.Method, req.URL, response.Body())
+	return response
+}
+
+const (
+	unsignedPayload = "UNSIGNED-PAYLOAD"
+	allow, deny     = policy.Allow, policy.Deny
+)
 
 // want makes and sends a request, and returns the body of the response.
 func (s *site) want(code, key, line, body string, headers ...string) string {
@@ -224,7 +194,7 @@ func formOf(fields map[string]string) (body, header string) {
 }
 
 // says returns a statement about the bucket "pail".
-func says(e effect, principal, action, path string, more ...string) string {
+func says(e policy.Effect, principal, action, path string, more ...string) string {
 	return fmt.Sprintf(`{"Effect":%q,"Principal":{"AWS":%q},"Action":"s3:%s","Resource":"arn:aws:s3:::pail%s"%s}`,
 		e, principal, action, path, strings.Join(append([]string{""}, more...), ","))
 }
@@ -236,4 +206,19 @@ func policyText(statements ...string) string {
 func (s *site) setPolicy(statements ...string) {
 	s.t.Helper()
 	s.want("", "admin", "PUT /pail?policy", policyText(statements...))
+}
+
+// signedForm returns the body and the header of a form that the key "writer" has signed with Signature Version 2.
+func signedForm(fields map[string]string) (body, header string) {
+	conditions := `{"bucket":"pail"}`
+	for name, value := range fields {
+		conditions += fmt.Sprintf(`,{%q:%q}`, name, value)
+	}
+	text := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"expiration":%q,"conditions":[%s]}`,
+		timestamp(time.Now().Add(time.Hour)), conditions))
+	h := hmac.New(sha1.New, []byte("secret"))
+	h.Write([]byte(text))
+	fields["AWSAccessKeyId"], fields["policy"] = "writer", text
+	fields["signature"] = base64.StdEncoding.EncodeToString(h.Sum(nil))
+	return formOf(fields)
 }

@@ -48,7 +48,8 @@ func checkTags(list []tag, most int) (tags, error) {
 		case t.Key == "" || utf8.RuneCountInString(t.Key) > 128 || !tagText.MatchString(t.Key):
 			return nil, errTag("The TagKey you have provided is invalid").With("TagKey", t.Key)
 		case utf8.RuneCountInString(t.Value) > 256 || !tagText.MatchString(t.Value):
-			return nil, errTag("The TagValue you have provided is invalid").With("TagKey", t.Key).With("TagValue", t.Value)
+			return nil, errTag("The TagValue you have provided is invalid").
+				With("TagKey", t.Key).With("TagValue", t.Value)
 		case twice:
 			return nil, errTag("Cannot provide multiple Tags with the same key").With("TagKey", t.Key)
 		}

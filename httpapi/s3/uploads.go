@@ -51,13 +51,17 @@ func (r *request) listParts() error {
 	}{r.bucket, r.describeUpload(r.uploadID(), upload), partsPage{PartNumberMarker: after, MaxParts: most}}
 	var parts []*messages.ListedFile
 	if most > 0 {
-		if parts, out.IsTruncated, err = r.parts(r.uploadID()).List(r.ctx, int32(min(after, maxParts)), most); err != nil {
+		parts, out.IsTruncated, err = r.parts(r.uploadID()).List(r.ctx, int32(min(after, maxParts)), most)
+		if err != nil {
 			return err
 		}
 	}
 	for _, part := range parts {
 		out.NextPartNumberMarker, _ = strconv.Atoi(path.Base(part.Path)) // only putPart names these files
-		entry := partEntry{out.NextPartNumberMarker, timestamp(modified(part.Row)), etagOf(part.Row), part.Row.SizeBytes, sum{}}
+		entry := partEntry{
+			PartNumber: out.NextPartNumberMarker, LastModified: timestamp(modified(part.Row)), ETag: etagOf(part.Row),
+			Size: part.Row.SizeBytes,
+		}
 		if out.ChecksumAlgorithm != "" {
 			entry.Sum = storedSum(part.Row)
 		}

@@ -28,12 +28,8 @@ func decodeXML(text []byte, root string, into any) error {
 	}
 }
 
-// reply responds with an XML document in S3's namespace.
+// reply responds with an XML document.
 func (r *request) reply(root string, value any) error {
-	return r.replyNamed(xml.Name{Space: namespace, Local: root}, value)
-}
-
-func (r *request) replyNamed(root xml.Name, value any) error {
 	text, err := encodeXML(root, value)
 	if err != nil {
 		return err
@@ -41,9 +37,13 @@ func (r *request) replyNamed(root xml.Name, value any) error {
 	return r.replyRaw("application/xml", text)
 }
 
-func encodeXML(root xml.Name, value any) ([]byte, error) {
-	text := bytes.NewBufferString(xml.Header)
-	err := xml.NewEncoder(text).EncodeElement(value, xml.StartElement{Name: root})
+// encodeXML writes the namespace as a plain attribute. As a part of the name, encoding/xml would cancel it in children.
+func encodeXML(root string, value any) ([]byte, error) {
+	text, start := bytes.NewBufferString(xml.Header), xml.StartElement{Name: xml.Name{Local: root}}
+	if root != "PostResponse" { // S3 gives only this one no namespace
+		start.Attr = []xml.Attr{{Name: xml.Name{Local: "xmlns"}, Value: namespace}}
+	}
+	err := xml.NewEncoder(text).EncodeElement(value, start)
 	return text.Bytes(), err
 }
 

@@ -307,7 +307,7 @@ func (c *cluster) s3Example(i int) string {
 		return "env $(cat " + c.secured.s3Key() + ") AWS_CA_BUNDLE=" + c.secured.ca() + " " +
 			fmt.Sprintf(list, "https", address(c.ports[i].S3))
 	}
-	return "AWS_ACCESS_KEY_ID=tiercel AWS_SECRET_ACCESS_KEY=tiercel " +
+	return "AWS_ACCESS_KEY_ID=tiercel-dev AWS_SECRET_ACCESS_KEY=tiercel-dev " +
 		fmt.Sprintf(list, "http", address(c.ports[i].S3))
 }
 

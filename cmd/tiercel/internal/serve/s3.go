@@ -3,16 +3,14 @@ package serve
 import (
 	"errors"
 	"net"
+	"slices"
 	"syscall"
 	"time"
-
-	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi"
-	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3"
 )
 
@@ -42,17 +40,16 @@ func (s *serving) s3Ready() string {
 	return " s3=" + s.s3.Addr().String()
 }
 
-// openKeys is the one key of a node without --auth-tokens.
+// openKeys has the keys of a node without --auth-tokens.
 type openKeys struct{}
 
-// Key returns the secret key of DefaultKey.
+// Key returns the secret key of one of access.DefaultKeys.
 func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error) {
-	if given != access.DefaultKey {
+	if !slices.Contains(access.DefaultKeys, given) {
 		return "", nil, model.Errorf(model.CodeUnauthenticated, "authenticate",
-			"without --auth-tokens there is one key: access key %s, secret key %s", access.DefaultKey,
-			access.DefaultKey)
+			"without --auth-tokens the access key and the secret key are both %s", access.DefaultKeys[0])
 	}
-	return access.DefaultKey, &model.Anonymous, nil
+	return given, &model.Anonymous, nil
 }
 
 func (s *serving) serveS3() error {
@@ -60,31 +57,10 @@ func (s *serving) serveS3() error {
 	if s.secrets.tokens != nil {
 		keys = s.secrets.tokens
 	}
-	handler, err := s3.New(s3.Config{
+	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
-	})
-	if err != nil {
-		return err
-	}
-	return s.http.ServeProtocol(s.s3, "s3", oldS3(handler))
+	}))
 }
-
-// oldS3 adapts the handler that is based on versitygw.
-type oldS3 fasthttp.RequestHandler
-
-// Serve implements pipeline.Protocol.
-func (h oldS3) Serve(ctx *fasthttp.RequestCtx, r pipeline.Request) {
-	if size := ctx.Request.Header.ContentLength(); size > 0 || size == -1 {
-		ctx.Request.SetBodyStream(r.Body(), size)
-	}
-	h(ctx)
-}
-
-// Expect implements pipeline.Protocol.
-func (oldS3) Expect(*fasthttp.RequestCtx, pipeline.Request) bool { return true }
-
-// Reject implements pipeline.Protocol.
-func (oldS3) Reject(response *fasthttp.Response, _ string, err error) { s3.Refuse(response, err) }
 
 // refusedS3 counts and audits a request that failed authentication or authorization.
 func (s *serving) refusedS3(name, method, path, from, code string) {

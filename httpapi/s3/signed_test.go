@@ -12,53 +12,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
 )
 
-// viaLibrary is a header that no direct request has.
-const viaLibrary = "X-Unknown: 1"
-
-func headersOf(t *testing.T, response *fasthttp.Response, direct bool) http.Header {
-	headers := http.Header{"Status": {fmt.Sprint(response.StatusCode())}}
-	for name, value := range response.Header.All() {
-		headers.Add(string(name), string(value))
-	}
-	require.Equal(t, direct, headers.Get("X-Amz-Id-2") == "", "only the library sends this header")
-	headers.Del("X-Amz-Id-2")
-	headers.Del("X-Amz-Request-Id")
-	return headers
-}
-
-func TestDirect_AnswersAsTheLibraryDoes(t *testing.T) {
-	s := newSite(t)
-	s.want("", "writer", "PUT /pail/a", "", "Cache-Control: no-cache", "Content-Disposition: inline", "Expires: 0",
-		"Content-Encoding: gzip", "Content-Language: en", "X-Amz-Tagging: a=b", "X-Amz-Website-Redirect-Location: /b")
-	row := s.store.rows["default/pail/a"]
-	row.SizeBytes, row.Versioned, row.Meta["team"] = 10, true, "blue"
-	for _, c := range []struct{ code, key, line, header string }{
-		{"", "reader", "GET /pail/a", "X-Amz-Checksum-Mode: ENABLED"},
-		{"", "reader", "GET pail.s3.example/a?x-id=GetObject", "Range: bytes=2-3"},
-		{"", "writer", "PUT /pail/a%20b", "X-Amz-Checksum-Crc32: AAAAAA=="},
-		{"InvalidRange", "reader", "GET /pail/a", "Range: bytes=20-"},
-		{"NoSuchKey", "reader", "GET /pail/none", "Accept: */*"},
-		{"NoSuchBucket", "writer", "PUT /none/a", "Accept: */*"},
-		{"BadDigest", "writer", "PUT /pail/b", "X-Amz-Checksum-Crc32: BAAAAA=="},
-		{"BadDigest", "writer", "PUT /pail/b", "X-Amz-Checksum-Crc64nvme: BAAAAAAAAAA="},
-		{forbidden, "reader", "PUT /pail/b", "Accept: */*"},
-	} {
-		want := headersOf(t, s.answers(c.code, s.request(c.key, c.line, "", c.header, viaLibrary)), false)
-		got := headersOf(t, s.answers(c.code, s.request(c.key, c.line, "", c.header)), true)
-		if c.code != "" {
-			for _, name := range []string{"Content-Length", "X-Amz-Bucket-Region"} {
-				got.Del(name)
-				want.Del(name)
-			}
-		}
-		require.Equal(t, want, got, c.line)
-	}
-}
-
-func TestDirect_AChangedRequestIsRefused(t *testing.T) {
+func TestSignature_AChangedRequestIsRejected(t *testing.T) {
 	s := newSite(t)
 	const mismatch, class = "SignatureDoesNotMatch", "X-Amz-Storage-Class"
 	for _, c := range []struct {
@@ -68,20 +26,19 @@ func TestDirect_AChangedRequestIsRefused(t *testing.T) {
 		{"", func(*http.Request) {}},
 		{mismatch, func(r *http.Request) { r.Method = "GET" }},
 		{mismatch, func(r *http.Request) { r.URL.Path += "x" }},
+		{"InvalidRequest", func(r *http.Request) { r.RequestURI = "http://other.s3.example/pail/open/a" }},
+		{"", func(r *http.Request) { r.RequestURI = "http://node/pail/open/a" }},
 		{mismatch, func(r *http.Request) { r.Host = "pail.s3.example" }},
 		{mismatch, func(r *http.Request) { r.Header.Set(class, "STANDARD_IA") }},
 		{forbidden, func(r *http.Request) { r.Header.Set("X-Amz-Meta-Added", "later") }},
 		{"RequestTimeTooSkewed", func(r *http.Request) { s.sign(r, "writer", Region, time.Now().Add(-time.Hour)) }},
-		{"AuthorizationHeaderMalformed", func(r *http.Request) { s.sign(r, "writer", "eu-west-1", time.Now()) }},
+		{"", func(r *http.Request) { s.sign(r, "writer", "eu-west-1", time.Now()) }},
 		{"InvalidAccessKeyId", func(r *http.Request) { s.sign(r, "revoked", Region, time.Now()) }},
 	} {
 		r := s.request("writer", "PUT /pail/open/a", "", class+": STANDARD")
 		c.change(r)
 		s.answers(c.code, r)
 	}
-	var keys signingKeys
-	a := &authorization{access: "writer", scope: "20260101" + scopeSuffix}
-	require.NotEqual(t, keys.key(a, "old secret").derived, keys.key(a, "new secret").derived)
 }
 
 func TestSignatureV2_AllowsOnlyWhatWasSigned(t *testing.T) {
@@ -117,4 +74,32 @@ func TestSignatureV2_AllowsOnlyWhatWasSigned(t *testing.T) {
 		date := time.Now().Add(-age).UTC().Format(http.TimeFormat)
 		s.want(code, "", "GET /pail/open/a", "", "Date: "+date, "Authorization: AWS reader:"+sign("GET", date))
 	}
+}
+
+func TestForm_UsesOnlyItsOwnFields(t *testing.T) {
+	s := newSite(t)
+	body, header := signedForm(map[string]string{"key": "a", "x-amz-meta-team": "blue", "Cache-Control": "no-cache"})
+	s.want("", "", "POST /pail?x-amz-meta-query=1", body, header, "X-Amz-Storage-Class: REDUCED_REDUNDANCY",
+		"X-Amz-Acl: public-read", "X-Amz-Meta-Header: 1", "Content-Encoding: gzip", `If-Match: "none"`)
+	row := s.store.rows["default/pail/a"]
+	meta := model.DecodeMeta(row.Meta)
+	require.Equal(t, map[string]string{"team": "blue"}, meta.User)
+	require.Equal(t, [...]string{model.CacheControl: "no-cache", model.Expires: ""}, meta.Headers)
+	require.Zero(t, row.TierAsked)
+	require.Empty(t, meta.System[metaACL])
+	for _, name := range []string{"x-amz-meta-:expires", "x-amz-meta-/acl", "x-amz-meta-a b"} {
+		body, header = signedForm(map[string]string{"key": "b", name: "1"})
+		s.want("InvalidArgument", "", "POST /pail", body, header)
+	}
+}
+
+func TestCaller_FailsItsCheckOnceItsKeyChanges(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "GET /pail/open/a", "")
+	check := s.front.caller.Check
+	require.NoError(t, check(time.Now()))
+	s.keys["writer"] = model.Principal{Role: model.RoleReadOnly}
+	require.Error(t, check(time.Now()))
+	delete(s.keys, "writer")
+	require.Error(t, check(time.Now()))
 }

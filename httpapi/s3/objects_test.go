@@ -1,0 +1,117 @@
+package s3
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+)
+
+func TestGet_ReleasesItsContent(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail/a", "content")
+	assert.Len(t, s.want("", "reader", "GET /pail/a", "", "Range: bytes=2-"), 5)
+	assert.Zero(t, s.store.open)
+
+	closed := false
+	_, err := readAhead(&pinnedContent{iotest.ErrReader(io.ErrUnexpectedEOF), func() { closed = true }}, 7)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	assert.True(t, closed, "the first read has failed")
+}
+
+func TestGet_SandboxesEveryResponseAndIgnoresPoisonedMetadata(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail/a", "", "Cache-Control: no-cache")
+	row := s.store.rows["default/pail/a"]
+	row.Meta[":content-security-policy"] = "img-src *"
+	for status, header := range map[int]string{200: "Accept: */*", 304: "If-None-Match: " + etagOf(row)} {
+		response := s.answers("", s.request("reader", "GET /pail/a?response-content-type=text/html", "", header))
+		assert.Equal(t, status, response.StatusCode())
+		for _, want := range []string{"Content-Security-Policy: sandbox", "Cache-Control: no-cache", "ETag: "} {
+			assert.Contains(t, response.Header.String(), want)
+		}
+		assert.NotContains(t, response.Header.String(), "img-src")
+	}
+}
+
+func TestParseRange(t *testing.T) {
+	for header, want := range map[string]span{
+		"bytes=0-0": {0, 1}, "bytes=3-": {3, 7}, "bytes=3-99": {3, 7}, "bytes=-4": {6, 4}, "bytes=-99": {0, 10},
+		"bytes=5-4": {}, "bytes=0-1,3-4": {}, "bytes=-": {}, "items=0-1": {}, "bytes=+1-2": {},
+	} {
+		got, ok, err := parseRange(header, 10)
+		require.NoError(t, err)
+		assert.Equal(t, want, got, header)
+		assert.Equal(t, want.length > 0, ok, header)
+	}
+	for _, header := range []string{"bytes=10-", "bytes=-0"} {
+		_, _, err := parseRange(header, 10)
+		assert.Error(t, err, header)
+	}
+}
+
+func TestCopy_SharesItsSourceUnlessThatKeepsChanging(t *testing.T) {
+	for etag, needsDigest := range map[string]bool{"abc": false, "abc-2": true, "": true} {
+		s, shared := newSite(t), 0
+		s.store.rows["default/pail/open/a"].Meta[string(metaETag)] = etag
+		s.store.beforePut = func(req *model.PutRequest) error {
+			assert.Equal(t, needsDigest, req.Digest != nil, "ETag %q", etag)
+			if req.CopyOf == nil && req.Source == "" {
+				return nil
+			}
+			shared++
+			return model.Errorf(model.CodeConflict, "put", "replaced").With(model.DetailReason, "source_changed")
+		}
+		s.want("", "writer", "PUT /pail/copy", "", "X-Amz-Copy-Source: pail/open/a")
+		assert.Equal(t, 2, shared)
+		assert.Zero(t, s.store.open)
+	}
+}
+
+func TestKeys_MayHaveEmptySegments(t *testing.T) {
+	s := newSite(t)
+	for _, key := range []string{"/a", "a//b", "/", "//", "a"} {
+		s.want("", "writer", "PUT /pail/"+key, key)
+	}
+	for _, key := range []string{"/a", "a//b", "/", "//", "a"} {
+		assert.Len(t, s.want("", "reader", "GET /pail/"+key, ""), len(key))
+		assert.Contains(t, s.want("", "reader", "GET /pail?prefix="+key, ""), "<Key>"+key+"<")
+	}
+	assert.NotContains(t, s.want("", "reader", "GET /pail?prefix=.", ""), "<Key>")
+	s.want("InvalidArgument", "writer", "PUT /pail/"+emptySegment+"/a", "")
+}
+
+func FuzzKeys(f *testing.F) {
+	for _, key := range []string{"a", "/", "a///b/", ".~", "a/.~/b", "/.s3-directory", "../a"} {
+		f.Add(key)
+	}
+	f.Fuzz(func(t *testing.T, key string) {
+		if path, err := pathOf("pail", key); err == nil && key != "" {
+			require.Equal(t, key, keyOf("pail", path), "two keys share a path")
+			require.True(t, strings.HasPrefix(path, prefixOf("pail", key[:len(key)/2])))
+		}
+	})
+}
+
+func TestUpload_IsReachedOnlyThroughItsBucketAndKey(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /other", "")
+	_, id, _ := strings.Cut(s.want("", "writer", "POST /pail/a?uploads", ""), "<UploadId>")
+	id = id[:2*uploadIDBytes]
+	for _, op := range operations() {
+		if !strings.HasSuffix(op.route, "?uploadId") {
+			continue
+		}
+		for _, path := range []string{"/other/a", "/pail/b"} {
+			req := s.requestFor(&op, "", "")
+			req.URL.Path, req.URL.RawQuery = path, strings.Replace(req.URL.RawQuery, "uploadId=1", "uploadId="+id, 1)
+			s.answers("NoSuchUpload", s.signNow(req, "writer"))
+		}
+	}
+	s.want("", "writer", "PUT /pail/a?partNumber=1&uploadId="+id, "")
+}

@@ -1,0 +1,135 @@
+package s3
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// rowStore keeps the rows of files by tenant and path, and no content.
+type rowStore struct {
+	mu            sync.Mutex
+	rows          map[string]*messages.FileRow
+	rules         []*messages.LifecycleRule // of all tenants
+	writes, lists uint64
+	beforePut     func(*model.PutRequest) error
+	open          int    // readers of content that have not been closed
+	afterList     func() // called once, between the next list and its reply
+}
+
+func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	size, err := io.Copy(io.Discard, req.Body)
+	if err != nil {
+		return nil, err
+	}
+	if then := s.beforePut; then != nil {
+		if err := then(req); err != nil {
+			return nil, err
+		}
+	}
+	old := s.rows[req.Tenant+req.Path]
+	if req.MustNotExist && old != nil || req.IfMatch && !slices.Contains(req.Versions, old.GetVersion()) {
+		return nil, model.Errorf(model.CodePreconditionFailed, "put", "another version")
+	}
+	s.writes++
+	row := &messages.FileRow{
+		Version: s.writes, Meta: req.Meta, ModifiedUnixMs: int64(s.writes) * 1000, SizeBytes: uint64(size),
+		TierAsked: uint32(req.Tier), ContentType: req.ContentType,
+	}
+	if req.Late != nil {
+		row.Meta = req.Late()
+		maps.Copy(row.Meta, req.Meta)
+	}
+	s.rows[req.Tenant+req.Path] = row
+	return &messages.PutReply{Row: row}, nil
+}
+
+func (s *rowStore) StatVersion(_ context.Context, tenant, path string, _ uint64, _ bool) (*messages.StatReply, error) {
+	if row := s.rows[tenant+path]; row != nil {
+		return &messages.StatReply{Row: row}, nil
+	}
+	return nil, model.Errorf(model.CodeNotFound, "stat", "no such file")
+}
+
+// Content returns zeros.
+func (s *rowStore) Content(_ context.Context, _, _ string, _ *messages.FileRow, _, n uint64) (io.ReadCloser, error) {
+	s.open++
+	return &pinnedContent{Reader: bytes.NewReader(make([]byte, n)), close: func() { s.open-- }}, nil
+}
+
+// pinnedContent stands for a reader that holds a pin until it is closed.
+type pinnedContent struct {
+	io.Reader
+	close func()
+}
+
+func (c *pinnedContent) Close() error {
+	c.close()
+	return nil
+}
+
+func (s *rowStore) Delete(
+	_ context.Context, tenant, path string, _ *messages.Conditions,
+) (*messages.CommandResult, error) {
+	s.mu.Lock() // only DeleteObjects calls the store from several goroutines
+	defer s.mu.Unlock()
+	s.writes++
+	delete(s.rows, tenant+path)
+	return &messages.CommandResult{}, nil
+}
+
+func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	s.mu.Lock()
+	s.lists++
+	reply := &messages.ListReply{}
+	for _, name := range slices.Sorted(maps.Keys(s.rows)) {
+		if strings.HasPrefix(name, req.Tenant+req.Prefix) {
+			reply.Files = append(reply.Files, &messages.ListedFile{Path: name[len(req.Tenant):], Row: s.rows[name]})
+		}
+	}
+	s.mu.Unlock()
+	if then := s.afterList; then != nil {
+		s.afterList = nil
+		then()
+	}
+	return reply, nil
+}
+
+func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (*messages.CommandResult, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.writes++; m.Action == messages.ChangeVersion_SET_META {
+		s.rows[m.Tenant+m.Path].Meta[m.MetaName] = m.MetaValue
+	}
+	return &messages.CommandResult{}, nil
+}
+
+func (s *rowStore) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
+	s.writes++
+	s.rows[m.File.Tenant+m.File.Path] = &messages.FileRow{Version: s.writes, Meta: m.File.Meta}
+	return &messages.CommandResult{Version: s.writes}, nil
+}
+
+func (s *rowStore) SetVersioning(context.Context, *messages.SetVersioning) error {
+	s.writes++
+	return nil
+}
+
+func (*rowStore) Extents(_ context.Context, _, _ string, row *messages.FileRow) ([]*messages.Extent, error) {
+	return row.Extents, nil
+}
+
+func (*rowStore) Cluster(context.Context) (*messages.ClusterStatusReply, error) {
+	return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{ClusterVersion: publicBlockSince}}, nil
+}
+
+func (*rowStore) TierOf([]*messages.TierRow, string) (model.Tier, string) {
+	return model.TierCritical, ""
+}
