@@ -102,13 +102,14 @@ func (c *conn) send(q request) error {
 	if q.stream != nil {
 		size = q.size
 	}
+	signature := ""
+	if c.signer != nil {
+		q.path, signature = c.signer.sign(c.addr, q)
+	}
 	out := append(c.out[:0], q.method...)
 	out = append(append(append(out, ' '), q.path...), " HTTP/1.1\r\nHost: "...)
 	out = append(append(append(out, c.addr...), "\r\n"...), q.header...)
-	out = append(out, c.header...)
-	if c.signer != nil {
-		out = append(out, c.signer.header(c.addr, q)...)
-	}
+	out = append(append(out, c.header...), signature...)
 	if size > 0 || q.method == "PUT" || q.method == "POST" {
 		out = append(strconv.AppendInt(append(out, "Content-Length: "...), size, 10), "\r\n"...)
 	}

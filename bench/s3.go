@@ -73,20 +73,15 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 	if a, err := s3[0].do(request{method: "PUT", path: "/bench"}); err != nil || a.status != 200 {
 		return errors.Join(fmt.Errorf("create a bucket: %s", a.body), err)
 	}
-	files, objects := newFileSet("/bench/rest/", 4<<10, 0, 64), newFileSet("/bench/s3/", 4<<10, 0, 64)
+	files, objects := newFileSet("/bench/rest-large/", 4<<10, 0, 64), newFileSet("/bench/s3-large/", 4<<10, 0, 64)
 	objects.route = ""
 	fmt.Fprintf(w, "%s%s; medians of %d rounds\n\n", machine(), syncMode(0), r.rounds)
 	fmt.Fprintln(w, "| workload | REST ops/s | S3 ops/s | time, S3 : REST "+
 		"| REST server CPU µs/op | S3 server CPU µs/op | CPU, S3 : REST |\n|---|--:|--:|--:|--:|--:|--:|")
-	small := func(conns []*conn, op operation) loop { return loop{conns: conns, duration: r.duration, op: op} }
-	puts, err := r.row(ctx, w, "put 4 KiB", small(rest, put(files)), small(s3, put(objects)))
-	if err != nil {
-		return err
-	}
-	_, err = r.row(ctx, w, "get 4 KiB",
-		small(rest, get(files, puts[0].stored, 16)), small(s3, get(objects, puts[1].stored, 16)))
-	if err != nil {
-		return err
+	for _, variant := range []string{", presigned", ", conditional", ""} { // the last one stays for large files
+		if err := r.smallRows(ctx, w, variant, rest, s3); err != nil {
+			return err
+		}
 	}
 	size := int64(r.large)
 	whole := func(w *worker, n uint64) (int64, string) {
@@ -95,7 +90,7 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 	}
 	inParts := putInParts(objects, int(size/s3PartBytes), s3[:s3PartConnections])
 	once := func(conns []*conn, op operation) loop { return loop{conns: conns[:1], count: 1, op: op} }
-	if _, err = r.row(ctx, w, "put "+sizeName(size)+", S3 in parts", once(rest, whole), once(s3, inParts)); err != nil {
+	if _, err := r.row(ctx, w, "put "+sizeName(size)+", S3 in parts", once(rest, whole), once(s3, inParts)); err != nil {
 		return err
 	}
 	back := func(s *fileSet) operation {
@@ -107,7 +102,33 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 			return size, failure(a, err, 200)
 		}
 	}
-	_, err = r.row(ctx, w, "get "+sizeName(size), once(rest, back(files)), once(s3, back(objects)))
+	_, err := r.row(ctx, w, "get "+sizeName(size), once(rest, back(files)), once(s3, back(objects)))
+	return err
+}
+
+// smallRows measures small PUTs and GETs. Conditional requests have If-None-Match over both interfaces.
+func (r *s3Run) smallRows(ctx context.Context, w io.Writer, variant string, rest, s3 []*conn) error {
+	name := strings.TrimPrefix(variant, ", ")
+	files, objects := newFileSet("/bench/rest"+name+"/", 4<<10, 0, 64), newFileSet("/bench/s3"+name+"/", 4<<10, 0, 64)
+	objects.route = ""
+	small := func(conns []*conn, etag string, op operation) loop {
+		for _, c := range conns {
+			if c.header = ""; name == "conditional" {
+				c.header = "If-None-Match: " + etag + "\r\n"
+			}
+			if c.signer != nil {
+				c.signer.presign = name == "presigned"
+			}
+		}
+		return loop{conns: conns, duration: r.duration, op: op}
+	}
+	puts, err := r.row(ctx, w, "put 4 KiB"+variant, small(rest, "*", put(files)), small(s3, "*", put(objects)))
+	if err != nil {
+		return err
+	}
+	const other = `"1-1"` // matches no file
+	_, err = r.row(ctx, w, "get 4 KiB"+variant,
+		small(rest, other, get(files, puts[0].stored, 16)), small(s3, other, get(objects, puts[1].stored, 16)))
 	return err
 }
 

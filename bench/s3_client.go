@@ -7,14 +7,16 @@ import (
 	"encoding/hex"
 	"encoding/xml"
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 )
 
 // s3Signer signs the requests of one connection with the key of a node without tokens (AWS Signature Version 4).
-// Paths must need no escaping, and queries must be sorted.
+// Paths must need no escaping, and queries must be sorted. A presigned request must have no query.
 type s3Signer struct {
 	payload bool // sign the SHA-256 of each body, too
+	presign bool // put the signature into the query
 	scope   string
 	key     []byte // derived for scope
 }
@@ -30,9 +32,8 @@ func sha256Hex(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// header returns the header lines that sign a request.
-func (s *s3Signer) header(host string, q request) string {
-	const signed = "host;x-amz-content-sha256;x-amz-date"
+// sign returns the target of a request and the header lines that sign it.
+func (s *s3Signer) sign(host string, q request) (target, header string) {
 	now, payload := time.Now().UTC().Format("20060102T150405Z"), "UNSIGNED-PAYLOAD"
 	if !strings.HasPrefix(s.scope, now[:8]) {
 		s.scope, s.key = now[:8]+"/us-east-1/s3/aws4_request", []byte("AWS4tiercel")
@@ -40,16 +41,23 @@ func (s *s3Signer) header(host string, q request) string {
 			s.key = mac(s.key, step)
 		}
 	}
+	path, query, _ := strings.Cut(q.path, "?")
+	signature := func(rest string) string {
+		canonical := q.method + "\n" + path + "\n" + query + "\nhost:" + host + "\n" + rest + "\n" + payload
+		return hex.EncodeToString(mac(s.key, "AWS4-HMAC-SHA256\n"+now+"\n"+s.scope+"\n"+sha256Hex([]byte(canonical))))
+	}
+	if s.presign {
+		query = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + url.QueryEscape("tiercel/"+s.scope) +
+			"&X-Amz-Date=" + now + "&X-Amz-Expires=3600&X-Amz-SignedHeaders=host"
+		return path + "?" + query + "&X-Amz-Signature=" + signature("\nhost"), ""
+	}
 	if s.payload {
 		payload = sha256Hex(q.body)
 	}
-	path, query, _ := strings.Cut(q.path, "?")
-	canonical := q.method + "\n" + path + "\n" + query + "\nhost:" + host + "\nx-amz-content-sha256:" + payload +
-		"\nx-amz-date:" + now + "\n\n" + signed + "\n" + payload
-	signature := mac(s.key, "AWS4-HMAC-SHA256\n"+now+"\n"+s.scope+"\n"+sha256Hex([]byte(canonical)))
-	return "X-Amz-Date: " + now + "\r\nX-Amz-Content-Sha256: " + payload +
+	const signed = "host;x-amz-content-sha256;x-amz-date"
+	return q.path, "X-Amz-Date: " + now + "\r\nX-Amz-Content-Sha256: " + payload +
 		"\r\nAuthorization: AWS4-HMAC-SHA256 Credential=tiercel/" + s.scope + ", SignedHeaders=" + signed +
-		", Signature=" + hex.EncodeToString(signature) + "\r\n"
+		", Signature=" + signature("x-amz-content-sha256:"+payload+"\nx-amz-date:"+now+"\n\n"+signed) + "\r\n"
 }
 
 // s3PartBytes is the part size of the AWS command line and of boto3.

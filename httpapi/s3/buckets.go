@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
@@ -118,6 +119,7 @@ func (r *request) createBucket() error {
 	}
 	if err == nil {
 		r.setHeader("Location", "/"+r.bucket)
+		r.setHeader("x-amz-bucket-arn", policy.ARNPrefix+r.bucket)
 	}
 	return err
 }

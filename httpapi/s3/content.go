@@ -66,8 +66,9 @@ func (r *request) openBody() (err error) {
 }
 
 func (r *request) newContent() (c *content, err error) {
-	c = &content{size: -1, sentMD5: r.field("content-md5")}
-	if c.sentMD5 != "" && !checksum.MD5.Valid(c.sentMD5) {
+	c = &content{size: -1}
+	var hasMD5 bool
+	if c.sentMD5, hasMD5 = r.lookupField("content-md5"); hasMD5 && !checksum.MD5.Valid(c.sentMD5) {
 		return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").
 			With("Content-MD5", c.sentMD5)
 	}

@@ -207,7 +207,7 @@ func (r *request) abortUpload() error {
 		return err
 	}
 	if text := r.field("x-amz-if-match-initiated-time"); text != "" {
-		if at, _ := parseDate(text); !at.Equal(modified(upload)) {
+		if at, _ := parseDate(text); !at.Equal(modified(upload)) && !at.After(time.Now()) { // S3 ignores the future
 			return errCondition("If-Match")
 		}
 	}

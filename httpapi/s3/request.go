@@ -189,7 +189,7 @@ func (r *request) lookupField(name string) (value string, found bool) {
 		return value, found
 	}
 	sent := r.http.Request.Header.Peek(name)
-	return string(sent), len(sent) > 0
+	return string(sent), sent != nil
 }
 
 func (r *request) field(name string) string {

@@ -81,16 +81,16 @@ func (r *request) route() error {
 	}
 	source, copies := r.lookupField(fieldCopySource)
 	if r.op = r.candidates[selector{chosen.subresource, copies}]; r.op == nil && copies {
-		if chosen.subresource == "uploadId" || !reads(r.method) {
-			return s3err.InvalidArgument(fieldCopySource, source,
-				"You can only specify a copy source header for copy requests.")
-		}
-		r.op = r.candidates[chosen]
+		return s3err.InvalidArgument(fieldCopySource, source,
+			"You can only specify a copy source header for copy requests.")
 	}
 	if err := r.checkParams(chosen.subresource); err != nil {
 		return err
 	}
-	if r.op == nil || chosen.subresource == "uploadId" && r.method == http.MethodPut && !r.hasParam("partNumber") {
+	if chosen.subresource == "uploadId" && r.method == http.MethodPut && !r.hasParam("partNumber") {
+		r.op, kind = nil, "UPLOAD"
+	}
+	if r.op == nil {
 		return s3err.MethodNotAllowed.With("Method", r.method).With("ResourceType", kind)
 	}
 	return nil
@@ -123,7 +123,7 @@ func (r *request) checkParams(subresource string) error {
 			known = r.key != "" && r.op != nil && r.op.versionAction != ""
 		case name == "partNumber" && r.method == http.MethodPut && r.key != "":
 			if known = true; subresource != "uploadId" {
-				return s3err.InvalidArgument(name, p.Value,
+				return s3err.InvalidArgument(name, name,
 					"This operation does not accept partNumber without uploadId")
 			}
 		case name == "id":

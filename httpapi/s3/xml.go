@@ -40,9 +40,7 @@ func (r *request) reply(root string, value any) error {
 // encodeXML writes the namespace as a plain attribute. As a part of the name, encoding/xml would cancel it in children.
 func encodeXML(root string, value any) ([]byte, error) {
 	text, start := bytes.NewBufferString(xml.Header), xml.StartElement{Name: xml.Name{Local: root}}
-	if root != "PostResponse" { // S3 gives only this one no namespace
-		start.Attr = []xml.Attr{{Name: xml.Name{Local: "xmlns"}, Value: namespace}}
-	}
+	start.Attr = []xml.Attr{{Name: xml.Name{Local: "xmlns"}, Value: namespace}}
 	err := xml.NewEncoder(text).EncodeElement(value, start)
 	return text.Bytes(), err
 }
