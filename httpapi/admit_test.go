@@ -216,3 +216,15 @@ func TestHost_ANodeWithoutTokensRejectsUnknownNames(t *testing.T) {
 	assert.Equal(t, 200, get(open, "/healthz", "site.example").status)
 	assert.Equal(t, 200, get(guarded(t, cfg), basePath+"/whoami", "site.example").status)
 }
+
+func TestAdmission_TheMemoryOfAFormMovesToItsTenant(t *testing.T) {
+	s := New(Config{}, nil)
+	r := (*request)(s.begin(new(fasthttp.RequestCtx), s.protocolRoutes("other", otherProtocol(nil))[0]))
+	held := func() []int64 { return []int64{s.anonymous.held.Load(), s.batches.held.Load()} }
+	require.NoError(t, r.Reserve(1000))
+	assert.Equal(t, []int64{1000, 0}, held())
+	require.NoError(t, r.Admit(pipeline.Caller{Who: testBearers["acme-rw"]}))
+	assert.Equal(t, []int64{0, 1000}, held())
+	(*call)(r).end()
+	assert.Equal(t, []int64{0, 0}, held())
+}

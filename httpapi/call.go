@@ -35,20 +35,20 @@ type call struct {
 
 	params map[string]string // the query, if the route declares its parameters
 
-	h                             headers
-	who                           *model.Principal // the caller; nil before authorize, and if it is not known
-	path, query                   []byte           // of the target, as on the wire
-	id                            []byte           // request id
-	idBuf                         [maxRequestIDBytes]byte
-	scratch                       []byte
-	digests                       []digest   // of the body, as the headers say
-	body                          *body      // nil until a handler reads it
-	reserved, reservedAnonymously share      // for bodies that another protocol buffers
-	streaming                     bool       // a body stream will record the end of the request
-	withdrawn                     bool       // only an Expect check; the handler records the request
-	longPath                      bool       // only a file that S3 has stored can have the path
-	auditBody                     []byte     // the JSON body, for the audit log
-	failed                        model.Code // of the error that was answered
+	h           headers
+	who         *model.Principal // the caller; nil before authorize, and if it is not known
+	path, query []byte           // of the target, as on the wire
+	id          []byte           // request id
+	idBuf       [maxRequestIDBytes]byte
+	scratch     []byte
+	digests     []digest   // of the body, as the headers say
+	body        *body      // nil until a handler reads it
+	reserved    share      // for bodies that another protocol buffers
+	streaming   bool       // a body stream will record the end of the request
+	withdrawn   bool       // only an Expect check; the handler records the request
+	longPath    bool       // only a file that S3 has stored can have the path
+	auditBody   []byte     // the JSON body, for the audit log
+	failed      model.Code // of the error that was answered
 }
 
 var calls = sync.Pool{New: func() any { return new(call) }}
@@ -132,8 +132,7 @@ func (c *call) endProtocol() {
 		c.body.close()
 	}
 	c.reserved.close()
-	c.reservedAnonymously.close()
-	c.reserved, c.reservedAnonymously = share{}, share{}
+	c.reserved = share{}
 	c.route.metrics.countXMLError(&c.ctx.Response)
 }
 

@@ -61,14 +61,16 @@ func (s *share) take(bytes int64) error {
 	return nil
 }
 
-// close gives everything back.
-func (s *share) close() {
+// close gives everything back, and returns how many bytes that were.
+func (s *share) close() (total int64) {
 	for from, bytes := range s.held {
 		if bytes == 0 {
 			continue
 		}
 		s.of.credit.Release(s.owner, credit.Part(from), bytes)
 		s.of.held.Add(-bytes)
+		total += bytes
 	}
 	s.held = [len(s.held)]int64{}
+	return total
 }

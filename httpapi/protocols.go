@@ -104,7 +104,14 @@ func (r *request) Admit(caller pipeline.Caller) error {
 		return (*call)(r).admitAnonymous()
 	}
 	tenant := cmp.Or(caller.Tenant, caller.Who.Tenant, model.DefaultTenant)
-	return (*call)(r).admit(admission.Claim{Class: admission.Tenant, Owner: tenant}, caller.Check)
+	err := (*call)(r).admit(admission.Claim{Class: admission.Tenant, Owner: tenant}, caller.Check)
+	if err != nil || r.reserved.of != &r.s.anonymous {
+		return err
+	}
+	// The memory of a form moves to its tenant, too.
+	early := r.reserved
+	r.reserved = share{}
+	return r.Reserve(early.close())
 }
 
 // claim admits a request as anonymous if it needs resources before Admit. A request takes no slot earlier, so that
@@ -123,14 +130,13 @@ func (r *request) Reserve(bytes int64) error {
 	if err != nil {
 		return err
 	}
-	held, of := &r.reserved, &r.s.batches
-	if claim.Class == admission.Anonymous {
-		held, of = &r.reservedAnonymously, &r.s.anonymous
+	if r.reserved.of == nil {
+		r.reserved = (*call)(r).share(credit.For(int64(r.ctx.Request.Header.ContentLength())))
+		if claim.Class == admission.Anonymous {
+			r.reserved.of = &r.s.anonymous
+		}
 	}
-	if held.of == nil {
-		*held = share{of: of, owner: claim.Owner, part: credit.For(int64(r.ctx.Request.Header.ContentLength()))}
-	}
-	return held.take(bytes)
+	return r.reserved.take(bytes)
 }
 
 // Body implements pipeline.Request.

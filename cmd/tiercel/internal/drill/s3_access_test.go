@@ -152,10 +152,10 @@ func (n *guardedNode) refusalsAreSeen(t *testing.T) {
 	}, procs.Timeout, 10*time.Millisecond)
 }
 
-// A node without descriptors would leave a connection waiting, neither served nor refused.
+// A node without descriptors would leave a connection waiting, neither served nor refused. Each new connection
+// evicts an idle one instead.
 func (n *guardedNode) idleConnections(t *testing.T) {
 	for _, address := range []string{n.s3, n.rest} {
-		served := 0
 		for range fewFiles {
 			c, err := net.Dial("tcp", address)
 			require.NoError(t, err)
@@ -163,18 +163,14 @@ func (n *guardedNode) idleConnections(t *testing.T) {
 			require.NoError(t, c.SetDeadline(time.Now().Add(procs.Timeout)))
 			fmt.Fprint(c, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
 			resp, err := http.ReadResponse(bufio.NewReader(c), nil)
-			require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
-			if err == nil && !resp.Close {
-				served++
-			}
-			require.LessOrEqual(t, served, fewFiles/4)
+			require.NoError(t, err)
+			require.False(t, resp.Close, "the connection is refused")
 		}
-		assert.Positive(t, served)
 	}
 	_, err := n.client.PutObject(t.Context(), &s3.PutObjectInput{
 		Bucket: new("site"), Key: new("late"), Body: strings.NewReader("x"),
 		StorageClass: types.StorageClassReducedRedundancy,
 	})
-	assert.NoError(t, err, "a connection from before can still write")
+	assert.NoError(t, err, "a client with a key can still write")
 	assert.NotContains(t, n.logs.String(), "too many open files")
 }
