@@ -247,8 +247,8 @@ func TestAccess_ARefusedBodyIsNotReadAndEndsTheConnection(t *testing.T) {
 		}
 	}
 	assert.Empty(t, w.gw.puts)
-	assert.Equal(t, 2.0, valueOf(w.server.met.refusedRequests.WithLabelValues("unauthenticated")))
-	assert.Equal(t, 2.0, valueOf(w.server.met.refusedRequests.WithLabelValues("permission_denied")))
+	assert.Equal(t, 2.0, valueOf(w.server.env.met.refusedRequests.WithLabelValues("unauthenticated")))
+	assert.Equal(t, 2.0, valueOf(w.server.env.met.refusedRequests.WithLabelValues("permission_denied")))
 }
 
 func TestAccess_TheTokenNamesTheTenantAndAnotherOnesDataIsNotFound(t *testing.T) {

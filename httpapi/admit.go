@@ -17,7 +17,7 @@ func (c *call) admit(claim admission.Claim, check admission.Check) error {
 	}
 	c.owner = claim.Owner
 	if c.conn != nil && claim.Class != admission.Anonymous {
-		c.conn.owner.authenticated(c.conn)
+		c.conn.authenticated()
 	}
 	return nil
 }
@@ -61,7 +61,7 @@ func tokenCheck(tokens Tokens, secret string, who *model.Principal) admission.Ch
 // inFlightRequest holds a request's slot. Until a streamed response is sent it is a value of the request, which
 // fasthttp closes.
 type inFlightRequest struct {
-	s       *Server
+	s       *env
 	session *admission.Session
 }
 

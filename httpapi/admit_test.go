@@ -31,9 +31,9 @@ func withToken(method, target, token string) string {
 // stall sends a request with half of its body, and waits until it is in flight.
 func (w *world) stall(head string) (net.Conn, *bufio.Reader) {
 	w.t.Helper()
-	before := w.server.inFlight.Load()
+	before := w.server.env.inFlight.Load()
 	c, br := w.send(head+"Content-Length: 20000\r\n\r\n"+strings.Repeat("a", 10_000), false)
-	require.Eventually(w.t, func() bool { return w.server.inFlight.Load() > before }, longEnough, time.Millisecond)
+	require.Eventually(w.t, func() bool { return w.server.env.inFlight.Load() > before }, longEnough, time.Millisecond)
 	return c, br
 }
 
@@ -60,14 +60,14 @@ func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {
 	}
 	wantError(t, w.get("/a", "Authorization: Bearer acme-ro"), 429, "overloaded")
 	wantError(t, w.get("/a", "Authorization: Bearer all-admin", "X-Tenant-ID: acme"), 429, "overloaded")
-	assert.Equal(t, 2.0, valueOf(w.server.met.rejected.WithLabelValues("tenant_requests")))
+	assert.Equal(t, 2.0, valueOf(w.server.env.met.rejected.WithLabelValues("tenant_requests")))
 	w.put("/a", []byte("x"), "Authorization: Bearer umbrella")
 	for _, owner := range []string{"b", "c"} { // the last slots
-		require.NoError(t, new(admission.Session).Admit(w.server.gate, admission.Claim{Owner: owner}, nil))
+		require.NoError(t, new(admission.Session).Admit(w.server.env.gate, admission.Claim{Owner: owner}, nil))
 	}
 	assert.Equal(t, 200, w.raw(withToken("GET", basePath+"/whoami", "all-admin")+"\r\n").status, "an admin")
 	assert.Equal(t, 200, w.raw(probe).status)
-	assert.Equal(t, int64(6), w.server.inFlight.Load(), "no upload was evicted")
+	assert.Equal(t, int64(6), w.server.env.inFlight.Load(), "no upload was evicted")
 }
 
 func TestAdmission_AStreamedResponseKeepsItsSlot(t *testing.T) {
@@ -87,7 +87,7 @@ func TestAdmission_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 		_, oldest := w.send("", false)
 		w.send("", false)
 		assert.Equal(t, 200, w.raw(probe).status)
-		assert.Equal(t, 1.0, valueOf(w.server.met.evictedConnections))
+		assert.Equal(t, 1.0, valueOf(w.server.env.met.evictedConnections))
 		_, err := oldest.ReadByte()
 		assert.Equal(t, io.EOF, err)
 	}
@@ -102,7 +102,7 @@ func TestAdmission_BusyConnectionsAreNotEvicted(t *testing.T) {
 	wantError(t, r, 429, "overloaded")
 	assert.Equal(t, "1", r.header.Get("Retry-After"))
 	assert.True(t, closed)
-	assert.Equal(t, 1.0, valueOf(w.server.met.refusedConnections.WithLabelValues("total")))
+	assert.Equal(t, 1.0, valueOf(w.server.env.met.refusedConnections.WithLabelValues("total")))
 	_, err := c.Write(make([]byte, 10_000))
 	require.NoError(t, err)
 	assert.Equal(t, 201, readReply(t, br, "PUT").status)
@@ -142,7 +142,7 @@ func TestAdmission_AnonymousRequestsHaveASmallShareOfTheirOwn(t *testing.T) {
 	}
 	assert.Eventually(t, func() bool { return w.server.connections() == 6 }, longEnough, time.Millisecond)
 	assert.Equal(t, []int{429, 200}, []int{status("/form"), status("/signed")})
-	assert.Zero(t, w.server.batches.held.Load())
+	assert.Zero(t, w.server.env.batches.held.Load())
 }
 
 // revocable is testBearers until it is revoked.
@@ -178,7 +178,7 @@ func TestRevocation_EndsADownloadThatIsNotRead(t *testing.T) {
 	_, err := br.Peek(1)
 	require.NoError(t, err)
 	tokens.revoked.Store(true)
-	require.Eventually(t, func() bool { return w.server.inFlight.Load() == 0 }, longEnough, time.Millisecond)
+	require.Eventually(t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, time.Millisecond)
 	err = readReply(t, br, "GET").err
 	assert.Error(t, err)
 	assert.NotErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -218,7 +218,7 @@ func TestHost_ANodeWithoutTokensRejectsUnknownNames(t *testing.T) {
 }
 
 func TestAdmission_TheMemoryOfAFormMovesToItsTenant(t *testing.T) {
-	s := New(Config{}, nil)
+	s := newEnv(t.Context(), Config{}, nil)
 	r := (*request)(s.begin(new(fasthttp.RequestCtx), s.protocolRoutes("other", otherProtocol(nil))[0]))
 	held := func() []int64 { return []int64{s.anonymous.held.Load(), s.batches.held.Load()} }
 	require.NoError(t, r.Reserve(1000))

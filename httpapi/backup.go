@@ -18,7 +18,7 @@ import (
 // backupStream is the body of a backup: a snapshot file, piece by piece as the client
 // takes it. If a piece cannot be had the connection is cut before the declared length.
 type backupStream struct {
-	s     *Server
+	s     *env
 	index uint64
 	pin   uint64 // id; 0: none
 	at    uint64 // offset of the end of rest
@@ -142,7 +142,7 @@ func (st *backupStream) Close() error {
 }
 
 // releaseUnused ends the pin of a backup that did not reach its client. If that fails, the pin expires as usual.
-func (s *Server) releaseUnused(pin uint64) {
+func (s *env) releaseUnused(pin uint64) {
 	if pin != 0 {
 		ctx, cancel := context.WithTimeout(s.base, debtTimeout)
 		defer cancel()

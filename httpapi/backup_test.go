@@ -64,7 +64,7 @@ func TestBackup_StreamsTheSnapshotAndNamesItsIndex(t *testing.T) {
 	assert.Equal(t, "2", r.header.Get("X-Backup-Generation"))
 	assert.Equal(t, "c-1", r.header.Get("X-Cluster-Id"))
 	assert.Equal(t, "345678", r.header.Get("Content-Length"))
-	assert.Zero(t, w.server.inFlight.Load())
+	assert.Zero(t, w.server.env.inFlight.Load())
 
 	wantError(t, w.do("GET", backupURL+"?from=1", nil), 400, "invalid_argument")
 	w.gw.backup.gone = 1

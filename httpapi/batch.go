@@ -306,7 +306,7 @@ func (c *call) answerBatch(a *batchAnswer, err error) {
 type heldAnswer struct {
 	io.Reader
 	left   int64
-	s      *Server
+	s      *env
 	spool  *spool
 	route  *route
 	status int

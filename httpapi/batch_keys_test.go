@@ -11,7 +11,7 @@ import (
 )
 
 func TestKeyItem_CountsRefusedItemsButHoldsOnlyThePathsOfOthers(t *testing.T) {
-	pool := &memory{credit: credit.New(1<<20, 0)}
+	pool := newMemory("memory", 1<<20, nil)
 	b := &batchBody{batch: batchRequest{key: "k"}, memory: share{of: pool, part: credit.Shared}}
 	require.NoError(t, b.keyItem(&model.BatchItem{Path: "/a", Err: badItem("refused")}))
 	b.items++
@@ -23,4 +23,8 @@ func TestKeyItem_CountsRefusedItemsButHoldsOnlyThePathsOfOthers(t *testing.T) {
 		require.NoError(t, b.keyItem(&model.BatchItem{Path: fmt.Sprintf("/%01000d", i)}))
 	}
 	require.EqualValues(t, maxKeyedPaths*keyedPathBytes, pool.held.Load(), "the memory is counted, and bounded")
+}
+
+func TestItem_MayNotLieAmongTheRecordsOfS3(t *testing.T) {
+	require.ErrorContains(t, (&batchRequest{prefix: "/.s3"}).item("buckets/b", 0, 0, nil).Err, "S3 client")
 }

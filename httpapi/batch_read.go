@@ -127,7 +127,7 @@ type tarStream struct {
 	base       context.Context // of the request
 	sharedBase context.Context // for sharedTimeout: base without the revocation
 
-	s      *Server
+	s      *env
 	tenant string
 	paths  []string         // not looked up yet
 	ranges []api.BatchRange // of the entries to come; the last one holds for all that follow

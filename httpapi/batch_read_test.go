@@ -53,7 +53,7 @@ func TestBatchRead_FilesComeInTheOrderAskedFor(t *testing.T) {
 	assert.Equal(t, []entryOf{{"models/large", large, ""}, {"models/none", "", "not_found"}, {"models/a", "one", ""},
 		{"läng", "umlaut", ""},
 		{"models/empty", "", ""}, {long[1:], "", "not_found"}, {"models/a", "one", ""}}, readTar(t, r.body))
-	assert.Zero(t, w.server.batches.held.Load())
+	assert.Zero(t, w.server.env.batches.held.Load())
 }
 
 func TestBatchRead_KeepsTenantsApart(t *testing.T) {
@@ -95,7 +95,7 @@ func TestBatchRead_OneThatFailsIsReportedUntilItHasBegunAndCutsAfterThat(t *test
 	assert.Equal(t, []entryOf{{"a", "", "corrupt"}}, readTar(t, w.readBatch(`{"paths":["/a"]}`).body))
 	r := w.readBatch(`{"paths":["/a","/b"]}`)
 	assert.Error(t, r.err, "cut, never made to look whole")
-	assert.Equal(t, 1.0, valueOf(w.server.met.cutResponses))
+	assert.Equal(t, 1.0, valueOf(w.server.env.met.cutResponses))
 }
 
 func TestBatchRead_WithoutAMasterSaysSo(t *testing.T) {
@@ -122,5 +122,5 @@ func TestBatchRead_RefusesWhatIsNoList(t *testing.T) {
 			maxPathsBytes+1)+strings.Repeat(" ", 9<<10)), 413, "too_large")
 	wantError(t, w.raw("POST /api/v1/storage/batch/read HTTP/1.0\r\nContent-Length: 16\r\n\r\n{\"paths\":[\"/a\"]}"),
 		400, "invalid_argument")
-	assert.Zero(t, w.server.batches.held.Load())
+	assert.Zero(t, w.server.env.batches.held.Load())
 }

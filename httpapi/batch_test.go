@@ -148,7 +148,7 @@ func TestBatch_EveryFormatStoresWhatIsInIt(t *testing.T) {
 				assert.Equal(t, content, string(w.get("/vectors/x"+path, "X-Tenant-ID: acme").body), format)
 			}
 			assert.Equal(t, 404, w.get("/vectors/x/a").status, "another tenant")
-			assert.Zero(t, w.server.batches.held.Load(), "all memory came back")
+			assert.Zero(t, w.server.env.batches.held.Load(), "all memory came back")
 		}
 	}
 }
@@ -285,7 +285,7 @@ func TestBatch_AMalformedPlaceIsNamedAndWhatCameBeforeIsStored(t *testing.T) {
 			assert.Equal(t, c.stored, b.Stored, c.name)
 			assert.Equal(t, "1", string(w.get("/a").body), c.name)
 		}
-		assert.Zero(t, w.server.batches.held.Load(), c.name)
+		assert.Zero(t, w.server.env.batches.held.Load(), c.name)
 	}
 }
 
@@ -345,8 +345,8 @@ func TestBatch_WhatNobodyCouldBeToldOfIsNotStored(t *testing.T) {
 // Clients that stall in the midst of large batches may hold all memory that batches share.
 func TestBatch_SmallOnesAreServedWhileLargeOnesHoldTheMemory(t *testing.T) {
 	w := inMemory(t, Config{BatchMemory: 16 << 20})
-	assert.False(t, w.server.cfg.Crowded())
-	stalled := share{of: &w.server.batches, owner: model.DefaultTenant, part: credit.For(1 << 20)}
+	assert.False(t, w.server.env.cfg.Crowded())
+	stalled := share{of: w.server.env.batches, owner: model.DefaultTenant, part: credit.For(1 << 20)}
 	for piece := int64(1 << 20); piece > 0; piece /= 2 {
 		for stalled.take(piece) == nil {
 		}
@@ -359,7 +359,7 @@ func TestBatch_SmallOnesAreServedWhileLargeOnesHoldTheMemory(t *testing.T) {
 	large := w.do("POST", batchURL, strings.NewReader(lineOf("/a", string(pattern(100<<10)))),
 		"Content-Type: "+typeNDJSON)
 	wantError(t, large, 429, "overloaded")
-	assert.True(t, w.server.cfg.Crowded(), "so clients that have stalled for a while are cut off")
+	assert.True(t, w.server.env.cfg.Crowded(), "so clients that have stalled for a while are cut off")
 	stalled.close()
 	w.giveBack()
 }
@@ -367,9 +367,9 @@ func TestBatch_SmallOnesAreServedWhileLargeOnesHoldTheMemory(t *testing.T) {
 // giveBack checks that no batch holds anything any more.
 func (w *world) giveBack() {
 	w.t.Helper()
-	assert.Eventually(w.t, func() bool { return w.server.inFlight.Load() == 0 }, longEnough, time.Millisecond)
-	assert.Zero(w.t, w.server.batches.held.Load())
-	assert.Zero(w.t, w.server.spooled.held.Load())
+	assert.Eventually(w.t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, time.Millisecond)
+	assert.Zero(w.t, w.server.env.batches.held.Load())
+	assert.Zero(w.t, w.server.env.spooled.held.Load())
 }
 
 func TestBatch_ABodyThatDoesNotArriveIsToldWithWhatDid(t *testing.T) {

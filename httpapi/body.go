@@ -28,11 +28,16 @@ var errBodyClosed = errors.New("the request of this body has ended")
 
 // openBody returns a reader for a body of size bytes (-1 if chunked), and starts the connection's body timeouts.
 func (c *call) openBody(size int64) *body {
-	b := &body{from: c.ctx.Request.BodyStream(), conn: c.conn, size: size, digest: c.digests}
+	c.body = newBody(c.ctx.Request.BodyStream(), size, c.conn, c.digests)
+	return c.body
+}
+
+// newBody returns a body that reads from from and verifies digests at its end. on is its connection, or nil.
+func newBody(from io.Reader, size int64, on *conn, digests []digest) *body {
+	b := &body{from: from, conn: on, size: size, digest: digests}
 	if b.from == nil || size == 0 {
 		b.whole, b.err = true, verify(b.digest)
 	}
-	c.body = b
 	if b.conn != nil {
 		b.conn.beginBody()
 	}

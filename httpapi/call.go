@@ -23,7 +23,7 @@ import (
 // A handler returns the error it wants answered, or has answered. Calls are
 // pooled: nothing may keep one, or what it holds, after end.
 type call struct {
-	s     *Server
+	s     *env
 	ctx   *fasthttp.RequestCtx
 	conn  *conn // nil if the connection is not from our listener
 	route *route
@@ -54,12 +54,12 @@ type call struct {
 var calls = sync.Pool{New: func() any { return new(call) }}
 
 // handle makes a fasthttp handler of a route.
-func (s *Server) handle(rt *route) fasthttp.RequestHandler {
+func (s *env) handle(rt *route) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) { s.serve(ctx, rt) }
 }
 
 // serve answers a request.
-func (s *Server) serve(ctx *fasthttp.RequestCtx, rt *route) {
+func (s *env) serve(ctx *fasthttp.RequestCtx, rt *route) {
 	c := s.begin(ctx, rt)
 	defer c.end()
 	err := c.check()
@@ -71,8 +71,27 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx, rt *route) {
 	}
 }
 
+// expectOn validates a request that waits for 100 Continue, so that a refusal comes before its body. It returns the
+// status, which is 100 to go on. The server sends the response that is set here with it.
+func (s *env) expectOn(ctx *fasthttp.RequestCtx, rt *route) (status int) {
+	status = fasthttp.StatusInternalServerError // in case of a panic
+	c := s.begin(ctx, rt)
+	defer c.end()
+	err := c.check()
+	if err == nil && rt.expect != nil {
+		err = rt.expect(c)
+	}
+	if err == nil {
+		c.withdrawn = true
+		return fasthttp.StatusContinue
+	}
+	c.fail(err)
+	c.closeAfter()
+	return ctx.Response.StatusCode()
+}
+
 // begin starts a call and counts it as in flight.
-func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
+func (s *env) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 	c := calls.Get().(*call)
 	c.s, c.ctx, c.route, c.start = s, ctx, rt, time.Now()
 	c.streaming, c.withdrawn, c.who, c.auditBody, c.failed = false, false, nil, nil, ""
@@ -81,7 +100,7 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx, rt *route) *call {
 	if c.conn = connOf(ctx.Conn()); c.conn != nil {
 		c.conn.beginResponse()
 		c.conn.linger.Store(false)
-		c.conn.meter.begin(s.traffic.ofRoute(rt))
+		c.conn.meter.begin(s.counterOf(rt))
 		c.session = &c.conn.session
 	} else {
 		c.session = new(admission.Session)
@@ -106,7 +125,7 @@ func (c *call) end() {
 		c.endProtocol()
 	}
 	if !c.withdrawn {
-		c.s.traffic.ofRoute(c.route).answered(c.ctx.Response.StatusCode(), c.start)
+		c.s.counterOf(c.route).answered(c.ctx.Response.StatusCode(), c.start)
 		c.ctx.Response.Header.SetCanonical(headerRequestID, c.id)
 		c.leaveBody()
 		c.s.closeIfStopping(c.ctx)
@@ -266,7 +285,7 @@ func (c *call) filePath(check func(string) error) (tenant, path string, err erro
 }
 
 // appendRequestID appends a unique request id: this process's random prefix and a counter.
-func (s *Server) appendRequestID(dst []byte) []byte {
+func (s *env) appendRequestID(dst []byte) []byte {
 	dst = append(dst, s.idPrefix...)
 	return strconv.AppendUint(dst, s.requests.Add(1), 16)
 }

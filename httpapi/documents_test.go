@@ -93,10 +93,10 @@ func TestOpenAPI_ReferencesAndFieldsResolve(t *testing.T) {
 	assertDescribed(t, doc, "Receipt", receipt)
 	assertDescribed(t, doc, "Listing", w.do("GET", fileURL, nil).body)
 	assertDescribed(t, doc, "Error", w.get("/gone").body)
-	batch := w.do("POST", batchURL, strings.NewReader(lineOf("/b", "x")+"{}"), "Content-Type: "+typeNDJSON).body
-	assertDescribed(t, doc, "BatchAnswer", batch)
+	stored := w.do("POST", batchURL, strings.NewReader(lineOf("/b", "x")+"{}"), "Content-Type: "+typeNDJSON).body
+	assertDescribed(t, doc, "BatchAnswer", stored)
 	var items struct{ Items []json.RawMessage }
-	require.NoError(t, json.Unmarshal(batch, &items))
+	require.NoError(t, json.Unmarshal(stored, &items))
 	for _, item := range items.Items {
 		assertDescribed(t, doc, "BatchItem", item)
 	}
@@ -216,7 +216,7 @@ func TestMetrics_CountRequestsByRouteAndNeverByPath(t *testing.T) {
 	assert.NotContains(t, text, "nowhere")
 	assert.NotRegexp(t, `5xx|DELETE`, text, "series appear on first use")
 	assert.NotContains(t, text, "tiercel_cluster_", "this node is not the master")
-	assert.Greater(t, valueOf(w.server.met.bytesIn), 100_000.0)
+	assert.Greater(t, valueOf(w.server.env.met.bytesIn), 100_000.0)
 	assert.NotEmpty(t, r.header.Get("X-Request-Id"))
 }
 

@@ -16,7 +16,7 @@ func appendETag(dst []byte, version uint64, crc32c uint32) []byte {
 	dst = strconv.AppendUint(dst, version, 16)
 	dst = append(dst, '-')
 	for shift := 28; shift >= 0; shift -= 4 {
-		dst = append(dst, hexDigits[crc32c>>shift&15])
+		dst = append(dst, "0123456789abcdef"[crc32c>>shift&15])
 	}
 	return append(dst, '"')
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/credit"
 	"tiercel/messages"
 )
 
@@ -18,13 +17,10 @@ import (
 // error. Nothing leads out of the prefix, and all memory comes back.
 func fuzzBatch(f *testing.F, format string) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		pool := memory{credit: credit.New(1<<20, 0)}
-		in := &batchBody{body: &body{from: bytes.NewReader(raw), size: int64(len(raw))},
+		pool := newMemory("memory", 1<<20, nil)
+		in := &batchBody{body: newBody(bytes.NewReader(raw), int64(len(raw)), nil, nil),
 			batch:  batchRequest{tenant: "default", prefix: "/p/", format: format},
-			memory: share{of: &pool}, answer: &batchAnswer{spool: &spool{}}}
-		if len(raw) == 0 {
-			in.body.err = io.EOF // as openBody has it
-		}
+			memory: share{of: pool}, answer: &batchAnswer{spool: &spool{}}}
 		require.NoError(t, in.open())
 		for items := 0; ; items++ {
 			require.LessOrEqual(t, items, len(raw)+1, "items out of nothing")

@@ -64,14 +64,14 @@ func speakWith(t *testing.T, cfg Config, gw Gateway, raw []byte) (answer []byte,
 	cfg.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
 	s := New(cfg, gw)
 	c := &recorded{in: bytes.NewReader(raw)}
-	own := &conn{Conn: c, owner: newListener(nil, &s.cfg, s.met, s.refusedConnection)}
+	own := newListener(nil, &s.env.cfg, s.env.met, s.refusedConnection).admit(c)
 	_ = s.http.ServeConn(own) // an error is a connection that was ended
 	for _, line := range strings.Split(log.String(), "\n") {
 		if strings.Contains(line, "panic") {
 			broken = append(broken, line)
 		}
 	}
-	require.Zero(t, s.inFlight.Load(), "a request is not closed in the accounts")
+	require.Zero(t, s.env.inFlight.Load(), "a request is not closed in the accounts")
 	return c.out.Bytes(), broken
 }
 

@@ -231,7 +231,7 @@ func TestHostile_WhatIsNoRequestIsRefusedAndTheConnectionClosed(t *testing.T) {
 	}
 	for _, w := range []*world{open, closed} {
 		assert.Empty(t, w.gw.puts)
-		assert.Eventually(t, func() bool { return w.server.inFlight.Load() == 0 }, longEnough, 5*time.Millisecond)
+		assert.Eventually(t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, 5*time.Millisecond)
 		assert.Eventually(t, func() bool { return w.server.connections() == 0 }, longEnough, 5*time.Millisecond)
 	}
 }
@@ -294,7 +294,7 @@ func TestHostile_PipelinedRequestsWhoseAnswersNobodyReadsAreCutOff(t *testing.T)
 	assert.Less(t, <-sent, 100_000, "everything was taken in")
 	w.client.CloseIdleConnections()
 	assert.Eventually(t, func() bool { return w.server.connections() == 0 }, longEnough, 5*time.Millisecond)
-	assert.Zero(t, w.server.inFlight.Load())
+	assert.Zero(t, w.server.env.inFlight.Load())
 }
 
 func TestHostile_ExpectIsNoWayAroundTheChecks(t *testing.T) {
@@ -344,12 +344,9 @@ func TestHostile_ABodyInTheSmallestChunksIsNotTakenForFraming(t *testing.T) {
 
 func TestHostile_ALargePieceAtOnceIsNotTakenForFraming(t *testing.T) {
 	limits := Config{}.withDefaults()
-	own := &conn{
-		Conn:  &recorded{in: bytes.NewReader(pattern(64 << 20))},
-		owner: newListener(nil, &limits, newMetrics(prometheus.NewRegistry()), nil),
-	}
-	own.beginBody()
-	b := &body{from: own, conn: own, size: 64 << 20}
+	own := newListener(nil, &limits, newMetrics(prometheus.NewRegistry()), nil).
+		admit(&recorded{in: bytes.NewReader(make([]byte, 64<<20))})
+	b := newBody(own, 64<<20, own, nil)
 	buf := make([]byte, 8<<20)
 	for {
 		_, err := b.Read(buf)

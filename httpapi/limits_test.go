@@ -147,7 +147,7 @@ func TestSlowClient_ThatStallsInABodyIsCutOff(t *testing.T) {
 
 func TestSlowClient_ThatDripsBelowTheRateIsCutOff(t *testing.T) {
 	w := overTCP(t, Config{
-		StallTimeout: 10 * time.Second, RateGrace: 50 * time.Millisecond, MinBytesPerSecond: 1 << 20, Crowded: always,
+		StallTimeout: 10 * time.Second, RateGrace: 50 * time.Millisecond, MinBytesPerSecond: 1 << 20, Crowded: func() bool { return true },
 	})
 	c, br := w.send(putHeader(1<<20)+strings.Repeat("a", 9000), false)
 	stop := drip(c, time.Millisecond)
@@ -225,7 +225,7 @@ func TestSlowClient_ThatStopsReadingIsCutOff(t *testing.T) {
 	w := overTCP(t, Config{StallTimeout: 60 * time.Millisecond})
 	w.stored("/big", pattern(20<<20))
 	_, br := w.send("GET "+filesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
-	assert.Eventually(t, func() bool { return valueOf(w.server.met.cutResponses) == 1 }, longEnough, 5*time.Millisecond)
+	assert.Eventually(t, func() bool { return valueOf(w.server.env.met.cutResponses) == 1 }, longEnough, 5*time.Millisecond)
 	assert.ErrorIs(t, readReply(t, br, "GET").err, io.ErrUnexpectedEOF)
 }
 

@@ -13,19 +13,15 @@ import (
 	"tiercel/messages"
 )
 
-const (
-	// linkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
-	linkTurns = 24
-	// linkTurnTimeout is how long such a call waits for its turn.
-	linkTurnTimeout = 20 * time.Second
-)
+// linkTurnTimeout is how long a call that holds content waits for its turn.
+const linkTurnTimeout = 20 * time.Second
 
 // linkExchange is one call of another cluster. It holds its memory until the answer is sent. A call with much content
 // takes a turn. All others only take memory of batches, which has reserves for small requests, so a heartbeat never
 // waits behind content.
 type linkExchange struct {
 	net.Buffers // the answer
-	s           *Server
+	s           *env
 	ctx         context.Context // of the request
 	memory      share
 	turn        bool

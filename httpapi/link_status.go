@@ -55,7 +55,7 @@ func newLinkAmount(b *messages.LinkBacklog) api.LinkAmount {
 const linksTimeout = time.Second
 
 // knownLinks returns the links, or none if no master answers soon.
-func (s *Server) knownLinks() []*messages.LinkStatus {
+func (s *env) knownLinks() []*messages.LinkStatus {
 	if s.cfg.Links == nil {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (s *Server) knownLinks() []*messages.LinkStatus {
 }
 
 // warnOfLinks adds the links that need attention to a status that a master has just answered. It returns all links.
-func (s *Server) warnOfLinks(a *api.ClusterStatus) []*messages.LinkStatus {
+func (s *env) warnOfLinks(a *api.ClusterStatus) []*messages.LinkStatus {
 	if a.Unchecked || a.State == "no_master" {
 		return nil
 	}

@@ -91,14 +91,14 @@ func TestLinkCalls_AreBoundedAndHeartbeatsDoNotWaitForContent(t *testing.T) {
 		messages.MaxLinkBytes+1)
 	wantError(t, w.raw(head+string(pattern(9<<10))), 413, "too_large") // before the rest is sent
 	require.Eventually(t, func() bool {
-		turns, _ := w.server.linkTurns.Use()
-		return turns == 0 && w.server.batches.held.Load() == 0
+		turns, _ := w.server.env.linkTurns.Use()
+		return turns == 0 && w.server.env.batches.held.Load() == 0
 	}, time.Minute, time.Millisecond, "memory is given back")
 
-	for w.server.linkTurns.Try("busy", 1) {
+	for w.server.env.linkTurns.Try("busy", 1) {
 	}
 	assert.Equal(t, 200, w.callLink("", store).status, "another tenant's link still gets a turn")
-	for owner := "a"; w.server.linkTurns.Try(owner, 1); owner += "a" {
+	for owner := "a"; w.server.env.linkTurns.Try(owner, 1); owner += "a" {
 	}
 	heartbeat := framed(&messages.LinkCall{Kind: &messages.LinkCall_Query{Query: &messages.LinkQuery{}}})
 	assert.Equal(t, 200, w.callLink("", heartbeat).status)

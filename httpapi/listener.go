@@ -136,14 +136,14 @@ func (l *listener) evict(among connSet, now time.Time) bool {
 }
 
 // authenticated takes c out of the limit of its address. Tenants behind one proxy share that address.
-func (l *listener) authenticated(c *conn) {
+func (c *conn) authenticated() {
 	if c.known {
 		return
 	}
 	c.known = true
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.removeUnknown(c)
+	c.owner.mu.Lock()
+	defer c.owner.mu.Unlock()
+	c.owner.removeUnknown(c)
 }
 
 // refuseConn sends a refusal and closes c, without holding up Accept.

@@ -16,7 +16,7 @@ func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
 	if e == nil {
 		return
 	}
-	id := s.appendRequestID(nil)
+	id := s.env.appendRequestID(nil)
 	ctx.Response.Reset()
 	ctx.Response.Header.SetCanonical(headerRequestID, id)
 	writeError(&ctx.Response, e, appendError(nil, e, id))

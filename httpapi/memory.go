@@ -18,6 +18,11 @@ type memory struct {
 	refused  atomic.Int64 // time of the last refusal, in Unix nanoseconds
 }
 
+// newMemory returns a limit of so many bytes. rejected counts a refusal and may be nil.
+func newMemory(name string, bytes int64, rejected func()) *memory {
+	return &memory{name: name, credit: credit.New(bytes, 0), rejected: rejected}
+}
+
 // shortFor is how long memory counts as short after a refusal: longer than clients wait before they try again.
 const shortFor = 10 * time.Second
 
@@ -34,7 +39,7 @@ type share struct {
 
 // share returns an empty share of the memory for batches.
 func (c *call) share(part credit.Part) share {
-	return share{of: &c.s.batches, owner: c.owner, part: part}
+	return share{of: c.s.batches, owner: c.owner, part: part}
 }
 
 // reservedEach bounds one request's part of a reserve. It is enough to decode and to answer nearly every batch for

@@ -21,7 +21,7 @@ type figures struct {
 }
 
 // readFigures returns nil unless a quorum confirms the status.
-func (s *Server) readFigures(ctx context.Context) *figures {
+func (s *env) readFigures(ctx context.Context) *figures {
 	reply, err := s.gw.Status(ctx)
 	if err != nil || reply.GetError() != nil || reply.Unchecked {
 		return nil

@@ -21,12 +21,12 @@ const (
 	maxMeteredTenants = 10 * maxQuotasLimit
 )
 
-// metricsHandler answers /metrics. Tenants may be many, so their series come only with ?tenants=true.
-func (s *Server) metricsHandler() func(*call) error {
-	s.cfg.Registry.MustRegister(ofMaster(s, s.readFigures, clusterFamilies))
-	s.allMetrics = prometheus.NewRegistry()
-	s.allMetrics.MustRegister(s.cfg.Registry, ofMaster(s, s.readTenants, tenantFamilies))
-	usual, all := s.scraper(s.cfg.Registry), s.scraper(s.allMetrics)
+// metricsHandler answers /metrics. Tenants may be many, so their series come only with ?tenants=true. It
+// registers every series in withTenants.
+func (s *env) metricsHandler(withTenants *prometheus.Registry) func(*call) error {
+	s.cfg.Registry.MustRegister(ofMaster(s, (*env).readFigures, clusterFamilies))
+	withTenants.MustRegister(s.cfg.Registry, ofMaster(s, (*env).readTenants, tenantFamilies))
+	usual, all := s.scraper(s.cfg.Registry), s.scraper(withTenants)
 	return func(c *call) error {
 		q, err := strictQuery(c.query, "tenants")
 		if err != nil {
@@ -48,25 +48,27 @@ func (s *Server) metricsHandler() func(*call) error {
 func (s *Server) Metrics() prometheus.Collector { return s.allMetrics }
 
 // scraper serves a registry. A series that is broken is logged, and does not take the others with it.
-func (s *Server) scraper(reg *prometheus.Registry) fasthttp.RequestHandler {
+func (s *env) scraper(reg *prometheus.Registry) fasthttp.RequestHandler {
 	return fasthttpadaptor.NewFastHTTPHandler(promhttp.HandlerFor(reg, promhttp.HandlerOpts{
 		ErrorHandling: promhttp.ContinueOnError, ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelWarn),
 	}))
 }
 
 // ofMaster returns a collector that has series only while this node is the master.
-func ofMaster[T any](s *Server, read func(context.Context) *T, families []metrics.Family[*T]) prometheus.Collector {
+func ofMaster[T any](
+	s *env, read func(*env, context.Context) *T, families []metrics.Family[*T],
+) prometheus.Collector {
 	source := &metrics.OfMaster[T]{Term: s.cfg.MasterTerm, Timeout: s.cfg.ScrapeTimeout, Read: func() *T {
 		ctx, cancel := context.WithTimeout(s.base, readingTimeout)
 		defer cancel()
-		return read(ctx)
+		return read(s, ctx)
 	}}
 	return metrics.Table(source.Get, families)
 }
 
 type meteredTenants []*messages.QuotaInfo
 
-func (s *Server) readTenants(ctx context.Context) *meteredTenants {
+func (s *env) readTenants(ctx context.Context) *meteredTenants {
 	var all meteredTenants
 	for after := ""; ; {
 		page, err := ask[*messages.ListQuotasReply](ctx, s.gw,

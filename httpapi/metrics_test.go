@@ -71,7 +71,7 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		s := New(Config{MasterTerm: func() uint64 { return 1 }, ScrapeTimeout: longEnough}, master)
 		var ctx fasthttp.RequestCtx
 		ctx.Request.SetRequestURI("http://tiercel/metrics")
-		assert.NoError(t, s.routeOf("GET", []byte("/metrics")).serve(&call{s: s, ctx: &ctx, query: []byte(query)}))
+		assert.NoError(t, s.routeOf("GET", []byte("/metrics")).serve(&call{s: s.env, ctx: &ctx, query: []byte(query)}))
 		return string(ctx.Response.Body())
 	}
 	text := scrape(&troubledMaster{}, "tenants=true")

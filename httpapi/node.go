@@ -21,10 +21,10 @@ type Node interface {
 
 // BeginShutdown makes /readyz fail and closes each connection after its next answer, so that clients move to other
 // nodes. Requests are served until Shutdown.
-func (s *Server) BeginShutdown() { s.stopping.Store(true) }
+func (s *Server) BeginShutdown() { s.env.stopping.Store(true) }
 
 // closeIfStopping ends a connection after this answer if BeginShutdown was called.
-func (s *Server) closeIfStopping(ctx *fasthttp.RequestCtx) {
+func (s *env) closeIfStopping(ctx *fasthttp.RequestCtx) {
 	if s.stopping.Load() {
 		ctx.SetConnectionClose()
 	}

@@ -50,8 +50,8 @@ func (c *call) markIfUnchecked(reply any) {
 }
 
 // lookUp is askMaster for an operator's request that changes nothing.
-func lookUp[R messages.Answer](c *call, request messages.Headed) (R, error) {
-	return askMaster(c, func(ctx context.Context) (R, error) { return ask[R](ctx, c.s.gw, request) })
+func lookUp[R messages.Answer](c *call, query messages.Headed) (R, error) {
+	return askMaster(c, func(ctx context.Context) (R, error) { return ask[R](ctx, c.s.gw, query) })
 }
 
 // lastKnown returns the state in the catalog of this node, for an answer without a master. If there is none it returns

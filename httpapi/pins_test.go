@@ -25,7 +25,7 @@ func pinWorld(t *testing.T) *world {
 // wantPins waits for the end of all responses, and checks that n pins were made and released.
 func (w *world) wantPins(n int) {
 	w.t.Helper()
-	require.Eventually(w.t, func() bool { return w.server.inFlight.Load() == 0 }, longEnough, time.Millisecond)
+	require.Eventually(w.t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, time.Millisecond)
 	assert.EqualValues(w.t, n, w.gw.pins.Load(), "pins made")
 	assert.EqualValues(w.t, n, w.gw.unpins.Load(), "pins released")
 }

@@ -22,25 +22,21 @@ import (
 // ServeProtocol accepts connections on ln for another protocol, as Serve does for ours, with the same limits on
 // connections, requests and slow clients, and with the same TLS. name is the protocol's route in the metrics.
 func (s *Server) ServeProtocol(ln net.Listener, name string, p pipeline.Protocol) error {
-	own := newListener(ln, &s.cfg, s.met, func() []byte {
+	own := newListener(ln, &s.env.cfg, s.env.met, func() []byte {
 		var response fasthttp.Response
-		p.Reject(&response, string(s.appendRequestID(nil)),
+		p.Reject(&response, string(s.env.appendRequestID(nil)),
 			model.Errorf(model.CodeOverloaded, "accept", "too many connections are open; try again later"))
 		response.SetConnectionClose()
 		return []byte(response.String())
 	})
-	front := net.Listener(own)
-	if s.cfg.TLS != nil {
-		front = &secretListener{own, s}
-	}
-	routes := s.protocolRoutes(name, p)
+	routes := s.env.protocolRoutes(name, p)
 	server := &fasthttp.Server{
 		Name: s.http.Name, HeaderReceived: s.headerReceived, Logger: s.http.Logger,
-		Handler:       s.traced(name, func(ctx *fasthttp.RequestCtx) { s.serve(ctx, routes[methodIndex(ctx)]) }),
-		ExpectHandler: func(ctx *fasthttp.RequestCtx) int { return s.expectOn(ctx, routes[methodIndex(ctx)]) },
+		Handler:       s.env.traced(name, func(ctx *fasthttp.RequestCtx) { s.env.serve(ctx, routes[methodIndex(ctx)]) }),
+		ExpectHandler: func(ctx *fasthttp.RequestCtx) int { return s.env.expectOn(ctx, routes[methodIndex(ctx)]) },
 		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
 			if e := unreadable(ctx, err); e != nil {
-				p.Reject(&ctx.Response, string(s.appendRequestID(nil)), e)
+				p.Reject(&ctx.Response, string(s.env.appendRequestID(nil)), e)
 				routes[0].metrics.observe(ctx.Response.StatusCode(), 0) // its method is not known
 				routes[0].metrics.countXMLError(&ctx.Response)
 			}
@@ -58,8 +54,8 @@ func (s *Server) ServeProtocol(ln net.Listener, name string, p pipeline.Protocol
 	}
 	s.listeners, s.others = append(s.listeners, own), append(s.others, server)
 	s.mu.Unlock()
-	go own.recheck(s.base)
-	if err := server.Serve(front); err != nil {
+	go own.recheck(s.env.base)
+	if err := server.Serve(own.secured(s.badRequest)); err != nil {
 		return fmt.Errorf("serve %s on %s: %w", name, ln.Addr(), err)
 	}
 	return nil
@@ -69,7 +65,7 @@ func (s *Server) ServeProtocol(ln net.Listener, name string, p pipeline.Protocol
 var errAnswered = errors.New("the protocol has written its response")
 
 // protocolRoutes returns a route of p for each of knownMethods.
-func (s *Server) protocolRoutes(name string, p pipeline.Protocol) (routes [len(knownMethods)]*route) {
+func (s *env) protocolRoutes(name string, p pipeline.Protocol) (routes [len(knownMethods)]*route) {
 	serve := func(c *call) error {
 		p.Serve(c.ctx, (*request)(c))
 		return nil
@@ -105,7 +101,7 @@ func (r *request) Admit(caller pipeline.Caller) error {
 	}
 	tenant := cmp.Or(caller.Tenant, caller.Who.Tenant, model.DefaultTenant)
 	err := (*call)(r).admit(admission.Claim{Class: admission.Tenant, Owner: tenant}, caller.Check)
-	if err != nil || r.reserved.of != &r.s.anonymous {
+	if err != nil || r.reserved.of != r.s.anonymous {
 		return err
 	}
 	// The memory of a form moves to its tenant, too.
@@ -133,7 +129,7 @@ func (r *request) Reserve(bytes int64) error {
 	if r.reserved.of == nil {
 		r.reserved = (*call)(r).share(credit.For(int64(r.ctx.Request.Header.ContentLength())))
 		if claim.Class == admission.Anonymous {
-			r.reserved.of = &r.s.anonymous
+			r.reserved.of = r.s.anonymous
 		}
 	}
 	return r.reserved.take(bytes)
@@ -166,7 +162,7 @@ func (b codedBody) Read(p []byte) (int, error) {
 
 // CountRefusal counts a request of another protocol that was refused as unauthenticated or permission_denied.
 func (s *Server) CountRefusal(reason model.Code) {
-	s.met.refusedRequests.WithLabelValues(string(reason)).Inc()
+	s.env.met.refusedRequests.WithLabelValues(string(reason)).Inc()
 }
 
 // knownMethods bounds the label method. The first stands for all that are not listed.

@@ -82,7 +82,7 @@ func TestBeside_RefusesWhatIsBeyondItsLimits(t *testing.T) {
 	for _, cfg := range []Config{{MaxConnections: 1}, {MaxRequests: 1}} {
 		w, _ := signedProtocol(t, cfg, nil)
 		w.stall(withToken("PUT", "/signed", ""))
-		require.Eventually(t, w.server.gate.Crowded, longEnough, time.Millisecond)
+		require.Eventually(t, w.server.env.gate.Crowded, longEnough, time.Millisecond)
 		assert.Equal(t, "overloaded", string(w.raw("GET /signed HTTP/1.1\r\nHost: h\r\n\r\n").body))
 	}
 }
@@ -97,6 +97,6 @@ func TestBeside_ErrorsArriveAndAreCounted(t *testing.T) {
 	} {
 		assert.Equal(t, want, string(w.raw(request).body))
 	}
-	assert.Equal(t, 1.0, valueOf(w.server.met.requests.WithLabelValues("other", "PUT", "4xx")))
-	assert.Equal(t, 2.0, valueOf(w.server.met.requests.WithLabelValues("other", "any", "4xx")))
+	assert.Equal(t, 1.0, valueOf(w.server.env.met.requests.WithLabelValues("other", "PUT", "4xx")))
+	assert.Equal(t, 2.0, valueOf(w.server.env.met.requests.WithLabelValues("other", "any", "4xx")))
 }

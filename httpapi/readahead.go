@@ -58,7 +58,7 @@ func (st *stream) readAhead(rest span) {
 }
 
 // endFetch stops a fetch and returns its buffer.
-func (s *Server) endFetch(f *fetch) {
+func (s *env) endFetch(f *fetch) {
 	f.cancel()
 	<-f.done
 	largePieces.Put(f.buf)

@@ -46,5 +46,5 @@ func TestReadAhead_APieceThatFailsCutsTheResponseAndAllBuffersComeBack(t *testin
 	r := w.get("/big")
 	assert.ErrorIs(t, r.err, io.ErrUnexpectedEOF)
 	assert.LessOrEqual(t, len(r.body), 2<<20)
-	assert.Eventually(t, func() bool { return w.server.streams.Load() == 0 }, longEnough, time.Millisecond)
+	assert.Eventually(t, func() bool { return w.server.env.streams.Load() == 0 }, longEnough, time.Millisecond)
 }

@@ -27,7 +27,6 @@ func TestRecordsDir_CannotBeChanged(t *testing.T) {
 		r := w.do(c[0], base+c[1], strings.NewReader(c[2]), "Content-Type: application/json")
 		assert.Contains(t, wantError(t, r, 400, "invalid_argument").Error.Message, "S3 client", c)
 	}
-	assert.ErrorContains(t, (&batchRequest{prefix: "/.s3"}).item("buckets/b", 0, 0, nil).Err, "S3 client")
 	assert.Equal(t, "record", string(w.get("/.s3/buckets/b").body))
 }
 

@@ -130,7 +130,7 @@ func (s *Server) otherRoutes() []declaration {
 		{"HEAD", "/startedz", needNothing, (*call).started, nil},
 		{"GET", "/readyz", needNothing, (*call).ready, nil},
 		{"HEAD", "/readyz", needNothing, (*call).ready, nil},
-		{"GET", "/metrics", needWatch, s.metricsHandler(), nil},
+		{"GET", "/metrics", needWatch, s.env.metricsHandler(s.allMetrics), nil},
 		{"GET", "/batch.proto", needToken, (*call).batchSchema, nil},
 		{"GET", "/openapi.json", needToken, (*call).openAPI, nil},
 		{"GET", "/", needNothing, (*call).dashboard, nil},
@@ -149,7 +149,7 @@ func (s *Server) newRoute(prefix string, d declaration) *route {
 	}
 	return &route{
 		method: d.method, pattern: pattern, needs: d.needs, serve: d.serve, expect: d.expect,
-		metrics: s.met.route(plainPattern(pattern), d.method),
+		metrics: s.env.met.route(plainPattern(pattern), d.method),
 	}
 }
 
@@ -177,21 +177,21 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 		s.routes = append(s.routes, s.newRoute("", d))
 	}
 	for _, rt := range s.routes {
-		handler := s.handle(rt)
+		handler := s.env.handle(rt)
 		if strings.HasPrefix(rt.pattern, basePath) {
-			handler = s.traced(plainPattern(rt.pattern), handler)
+			handler = s.env.traced(plainPattern(rt.pattern), handler)
 		}
 		r.Handle(rt.method, rt.pattern, handler)
 	}
-	r.NotFound = s.handle(s.stray(noRoute))
-	r.MethodNotAllowed = s.handle(s.stray(wrongMethod))
+	r.NotFound = s.env.handle(s.stray(noRoute))
+	r.MethodNotAllowed = s.env.handle(s.stray(s.wrongMethod))
 	return r.Handler
 }
 
 // stray returns the route for unmatched requests.
 func (s *Server) stray(serve func(*call) error) *route {
 	return &route{
-		method: "any", pattern: "unknown", serve: serve, metrics: s.met.route("unknown", "any"), needs: needToken,
+		method: "any", pattern: "unknown", serve: serve, metrics: s.env.met.route("unknown", "any"), needs: needToken,
 	}
 }
 
@@ -235,13 +235,13 @@ func noRoute(c *call) error {
 
 // wrongMethod answers for a path that is taken by other methods. The router's
 // own Allow names OPTIONS, which is not among them.
-func wrongMethod(c *call) error {
+func (s *Server) wrongMethod(c *call) error {
 	c.ctx.Response.Header.Del("Allow")
 	if string(c.path) == filesPrefix {
 		return errNoPath()
 	}
 	var methods []string
-	for _, rt := range c.s.routes {
+	for _, rt := range s.routes {
 		if rt.matches(c.path) {
 			methods = append(methods, rt.method)
 		}

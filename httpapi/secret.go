@@ -13,7 +13,15 @@ import (
 // connected while a TLS record makes progress.
 type secretListener struct {
 	*listener
-	s *Server
+	reject func(*model.Error) []byte // a whole HTTP response
+}
+
+// secured returns l, with TLS on top if it is configured. reject makes the response for a client without TLS.
+func (l *listener) secured(reject func(*model.Error) []byte) net.Listener {
+	if l.limits.TLS == nil {
+		return l
+	}
+	return &secretListener{l, reject}
 }
 
 // Accept implements net.Listener.
@@ -22,13 +30,13 @@ func (l *secretListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &secretConn{Conn: tls.Server(c, l.s.cfg.TLS), s: l.s}, nil
+	return &secretConn{Conn: tls.Server(c, l.limits.TLS), owner: l}, nil
 }
 
 // secretConn is a connection that speaks TLS.
 type secretConn struct {
 	*tls.Conn
-	s          *Server
+	owner      *secretListener
 	gotRequest bool // the client has sent something above TLS; read by the goroutine that reads
 }
 
@@ -48,8 +56,8 @@ func (c *secretConn) Handshake() error {
 		return err
 	}
 	e := model.Errorf(model.CodeInvalidArgument, "begin TLS", "this server speaks TLS; use https://")
-	if header.Conn.SetWriteDeadline(time.Now().Add(c.s.cfg.LingerTimeout)) == nil {
-		_, _ = header.Conn.Write(c.s.wholeAnswer("400 Bad Request", e)) // the connection is closed in any case
+	if header.Conn.SetWriteDeadline(time.Now().Add(c.owner.limits.LingerTimeout)) == nil {
+		_, _ = header.Conn.Write(c.owner.reject(e)) // the connection is closed in any case
 	}
 	if own := connOf(c); own != nil {
 		own.linger.Store(true)

@@ -108,7 +108,7 @@ func TestTLS_ASlowClientThatMakesProgressIsServedAndAStalledOneCut(t *testing.T)
 	})
 
 	require.Eventually(t, func() bool {
-		return valueOf(other.server.met.cutResponses) == 1
+		return valueOf(other.server.env.met.cutResponses) == 1
 	}, longEnough, 5*time.Millisecond)
 	cut, _ := io.Copy(io.Discard, stalled) // ends in the middle of a record
 	assert.Less(t, cut, int64(len(content)))

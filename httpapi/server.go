@@ -2,8 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,21 +9,16 @@ import (
 	"net"
 	"strconv"
 	"sync"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/admission"
-	"tiercel/internal/credit"
 )
 
 // Server answers HTTP for one node. Make one with New.
 type Server struct {
-	cfg  Config
-	gw   Gateway
-	met  *httpMetrics
+	env  *env
 	http *fasthttp.Server
 
 	allMetrics *prometheus.Registry // Config.Registry and the tenants
@@ -33,56 +26,28 @@ type Server struct {
 	routes    []*route
 	malformed *routeMetrics // requests that never reached a route
 
-	gets, smallPuts sharedTimeout
-
-	base     context.Context // of every request; ended when Shutdown gives up
-	cancel   context.CancelFunc
-	idPrefix string
-	requests atomic.Uint64
-	inFlight atomic.Int64 // for the metrics; gate has the limits
-	streams  atomic.Int64
-	stopping atomic.Bool
-	batches  memory // for batches and the start of their answers
-	spooled  memory // on disk, for the rest
-
-	anonymous memory // for the bodies of requests without verified credentials
-	gate      *admission.Gate
-	linkTurns *credit.Pool // one for each call of another cluster that holds content
+	cancel context.CancelFunc // ends the context of every request
 
 	mu        sync.Mutex
 	listeners []*listener
 	others    []*fasthttp.Server // of other protocols
 	stopped   bool
-
-	traffic traffic
 }
 
 // New makes a server in front of gw. It does nothing before Serve.
 func New(cfg Config, gw Gateway) *Server {
-	s := &Server{cfg: cfg.withDefaults(), gw: gw, idPrefix: newIDPrefix()}
-	short := s.cfg.Crowded
-	s.cfg.Crowded = func() bool {
-		return s.gate.Crowded() || s.batches.short() || s.spooled.short() || short()
-	}
-	s.base, s.cancel = context.WithCancel(context.Background())
-	s.batches.name, s.spooled.name = "the memory for batches", "the disk space for answers to batches"
-	s.batches.credit, s.spooled.credit = credit.New(s.cfg.BatchMemory, 0), credit.New(s.cfg.SpoolBytes, 0)
-	s.met = newMetrics(s.cfg.Registry)
-	s.met.gauges(s.cfg.Registry,
-		func() float64 { return float64(s.inFlight.Load()) },
+	base, cancel := context.WithCancel(context.Background())
+	s := &Server{env: newEnv(base, cfg, gw), allMetrics: prometheus.NewRegistry(), cancel: cancel}
+	s.env.met.gauges(s.env.cfg.Registry,
+		func() float64 { return float64(s.env.inFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
-	s.gate, s.linkTurns = admission.NewGate(s.cfg.MaxRequests), credit.NewPool(linkTurns)
-	s.anonymous.name, s.anonymous.credit = "the memory for anonymous requests", credit.New(s.cfg.BatchMemory/8, 0)
-	s.batches.rejected = s.met.rejected.WithLabelValues("batch_memory").Inc
-	s.spooled.rejected = s.met.rejected.WithLabelValues("batch_disk").Inc
-	s.anonymous.rejected = s.met.rejected.WithLabelValues("anonymous_memory").Inc
-	s.malformed = s.met.route("malformed", "any")
+	s.malformed = s.env.met.route("malformed", "any")
 	handler := s.buildRouter()
 	s.http = &fasthttp.Server{
 		Name:           "tiercel",
 		HeaderReceived: s.headerReceived,
 		Handler:        handler, ErrorHandler: s.malformedRequest, ExpectHandler: s.expect,
-		Logger: serverLog{s.cfg.Logger},
+		Logger: serverLog{s.env.cfg.Logger},
 
 		// A body goes to the handler as it arrives, up to 8 KiB of it before the
 		// handler runs; its size is judged there.
@@ -90,12 +55,12 @@ func New(cfg Config, gw Gateway) *Server {
 		MaxRequestBodySize:           math.MaxInt,
 		DisablePreParseMultipartForm: true,
 
-		ReadBufferSize:     s.cfg.MaxHeaderBytes,
+		ReadBufferSize:     s.env.cfg.MaxHeaderBytes,
 		WriteBufferSize:    8 << 10, // a small file and its header in one write
-		ReadTimeout:        s.cfg.HeaderTimeout,
-		IdleTimeout:        s.cfg.IdleTimeout,
-		MaxRequestsPerConn: s.cfg.MaxRequestsPerConnection,
-		Concurrency:        2*s.cfg.MaxConnections + 16, // our listener refuses first, with an API error
+		ReadTimeout:        s.env.cfg.HeaderTimeout,
+		IdleTimeout:        s.env.cfg.IdleTimeout,
+		MaxRequestsPerConn: s.env.cfg.MaxRequestsPerConnection,
+		Concurrency:        2*s.env.cfg.MaxConnections + 16, // our listener refuses first, with an API error
 
 		NoDefaultContentType:  true,
 		CloseOnShutdown:       true,
@@ -109,25 +74,15 @@ func New(cfg Config, gw Gateway) *Server {
 // same time as the rest of it.
 func (s *Server) headerReceived(h *fasthttp.RequestHeader) (c fasthttp.RequestConfig) {
 	if h.ContentLength() > 0 {
-		c.ReadTimeout = s.cfg.StallTimeout
+		c.ReadTimeout = s.env.cfg.StallTimeout
 	}
 	return c
-}
-
-func newIDPrefix() string {
-	var b [5]byte
-	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
-	return hex.EncodeToString(b[:]) + "-"
 }
 
 // Serve accepts connections on ln until Shutdown, then returns nil. It may be
 // called for several listeners; with Config.TLS they speak it.
 func (s *Server) Serve(ln net.Listener) error {
-	own := newListener(ln, &s.cfg, s.met, s.refusedConnection)
-	front := net.Listener(own)
-	if s.cfg.TLS != nil {
-		front = &secretListener{own, s}
-	}
+	own := newListener(ln, &s.env.cfg, s.env.met, s.refusedConnection)
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()
@@ -135,8 +90,8 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	s.listeners = append(s.listeners, own)
 	s.mu.Unlock()
-	go own.recheck(s.base)
-	if err := s.http.Serve(front); err != nil {
+	go own.recheck(s.env.base)
+	if err := s.http.Serve(own.secured(s.badRequest)); err != nil {
 		return fmt.Errorf("serve http on %s: %w", ln.Addr(), err)
 	}
 	return nil
@@ -178,28 +133,9 @@ func (s *Server) connections() (n int64) {
 	return n
 }
 
-// expect validates a request that waits for 100 Continue, so that a refusal comes before its body. It returns the
-// status, which is 100 to go on. The server sends the response that is set here with it.
+// expect validates a request of the REST API that waits for 100 Continue.
 func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
-	return s.expectOn(ctx, s.routeOf(string(ctx.Method()), ctx.URI().PathOriginal()))
-}
-
-// expectOn is expect for a known route.
-func (s *Server) expectOn(ctx *fasthttp.RequestCtx, rt *route) (status int) {
-	status = fasthttp.StatusInternalServerError // in case of a panic
-	c := s.begin(ctx, rt)
-	defer c.end()
-	err := c.check()
-	if err == nil && rt.expect != nil {
-		err = rt.expect(c)
-	}
-	if err == nil {
-		c.withdrawn = true
-		return fasthttp.StatusContinue
-	}
-	c.fail(err)
-	c.closeAfter()
-	return ctx.Response.StatusCode()
+	return s.env.expectOn(ctx, s.routeOf(string(ctx.Method()), ctx.URI().PathOriginal()))
 }
 
 // refusedConnection is the whole answer to a connection beyond the limits.
@@ -210,9 +146,12 @@ func (s *Server) refusedConnection() []byte {
 	return s.wholeAnswer("429 Too Many Requests\r\nRetry-After: "+retryAfterSeconds(e), e)
 }
 
+// badRequest is the whole answer to a connection that does not speak our protocol.
+func (s *Server) badRequest(e *model.Error) []byte { return s.wholeAnswer("400 Bad Request", e) }
+
 // wholeAnswer returns a complete HTTP error response, for a connection that is refused before any request.
 func (s *Server) wholeAnswer(status string, e *model.Error) []byte {
-	id := s.appendRequestID(nil)
+	id := s.env.appendRequestID(nil)
 	body := appendError(nil, e, id)
 	out := append([]byte("HTTP/1.1 "), status...)
 	out = append(out, "\r\nServer: tiercel\r\nConnection: close\r\nContent-Type: application/json\r\nX-Request-Id: "...)

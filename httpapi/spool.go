@@ -37,7 +37,7 @@ type spool struct {
 
 func (c *call) newSpool(part credit.Part) *spool {
 	sp := &spool{dir: c.s.cfg.SpoolDir, memory: c.share(part), disk: c.share(part)}
-	sp.disk.of = &c.s.spooled
+	sp.disk.of = c.s.spooled
 	sp.start.memory = &sp.memory
 	return sp
 }

@@ -39,7 +39,7 @@ type segment struct {
 type stream struct {
 	base context.Context // of the request
 
-	s        *Server
+	s        *env
 	src      source
 	segments []segment
 	first    []byte // the piece that was read ahead, to be sent after its head

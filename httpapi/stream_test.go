@@ -57,7 +57,7 @@ func TestStream_ThatFailsAfterTheHeaderIsCutAndNeverLooksWhole(t *testing.T) {
 		assert.Less(t, int64(len(r.body)), r.length)
 	}
 	assert.Eventually(t, func() bool {
-		return valueOf(w.server.met.cutResponses) == 3 && w.server.inFlight.Load() == 0 && w.server.streams.Load() == 0
+		return valueOf(w.server.env.met.cutResponses) == 3 && w.server.env.inFlight.Load() == 0 && w.server.env.streams.Load() == 0
 	}, longEnough, time.Millisecond)
 }
 
@@ -75,7 +75,7 @@ func TestStream_ThatFailsBeforeTheHeaderIsAnError(t *testing.T) {
 		assert.Len(t, w.get("/f").body, size)
 	}
 	assert.Eventually(t, func() bool {
-		return w.server.streams.Load() == 0 && w.server.inFlight.Load() == 0
+		return w.server.env.streams.Load() == 0 && w.server.env.inFlight.Load() == 0
 	}, longEnough, time.Millisecond)
 }
 
@@ -139,7 +139,7 @@ func TestStream_TakesSmallPiecesWhenManyAreUnderWay(t *testing.T) {
 	w := inMemory(t, Config{})
 	content := pattern(3 << 20)
 	w.put("/f", content)
-	w.server.streams.Store(maxLargePieces)
+	w.server.env.streams.Store(maxLargePieces)
 	var largest uint64
 	w.gw.onRead = func(_ *messages.Extent, from, to uint64) error {
 		largest = max(largest, to-from)
@@ -147,7 +147,7 @@ func TestStream_TakesSmallPiecesWhenManyAreUnderWay(t *testing.T) {
 	}
 	assert.True(t, bytes.Equal(content, w.get("/f").body))
 	assert.Equal(t, uint64(crowdedPieceBytes), largest)
-	assert.Eventually(t, func() bool { return w.server.streams.Load() == maxLargePieces }, longEnough, time.Millisecond)
+	assert.Eventually(t, func() bool { return w.server.env.streams.Load() == maxLargePieces }, longEnough, time.Millisecond)
 }
 
 func TestShutdown_LetsRequestsFinishAndClosesIdleConnections(t *testing.T) {

@@ -32,7 +32,7 @@ func (c *call) sharedContext(t *sharedTimeout, d time.Duration) (context.Context
 
 // forRequest is after, but a traced request, which has a base of its own, gets a context of its own.
 func (t *sharedTimeout) forRequest(
-	s *Server, base context.Context, now time.Time, d time.Duration,
+	s *env, base context.Context, now time.Time, d time.Duration,
 ) (context.Context, context.CancelFunc) {
 	if base != s.base {
 		return context.WithTimeout(base, d)

@@ -13,7 +13,7 @@ import (
 )
 
 // traced gives the sampled requests of a route a span. While tracing is off it returns handler itself.
-func (s *Server) traced(route string, handler fasthttp.RequestHandler) fasthttp.RequestHandler {
+func (s *env) traced(route string, handler fasthttp.RequestHandler) fasthttp.RequestHandler {
 	if s.cfg.Tracer == nil {
 		return handler
 	}

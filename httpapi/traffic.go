@@ -14,8 +14,9 @@ import (
 // traffic counts requests about files for the cluster's history.
 type traffic [history.RequestKinds]requestCounter
 
-// ofRoute returns the counter of a route, or nil if the route is not about files.
-func (t *traffic) ofRoute(rt *route) *requestCounter {
+// counterOf returns the traffic counter of a route, or nil if the route is not about files.
+func (s *env) counterOf(rt *route) *requestCounter {
+	t := &s.traffic
 	if rt.protocol != nil {
 		if rt.method == "GET" || rt.method == "HEAD" || rt.method == knownMethods[0] { // the last includes OPTIONS
 			return &t[history.S3Reads]
@@ -33,8 +34,8 @@ func (t *traffic) ofRoute(rt *route) *requestCounter {
 
 // TakeTraffic returns the requests about files since the last call, by history.RequestKind.
 func (s *Server) TakeTraffic() (out []*messages.RequestCounts) {
-	for kind := range s.traffic {
-		out = append(out, s.traffic[kind].take())
+	for kind := range s.env.traffic {
+		out = append(out, s.env.traffic[kind].take())
 	}
 	return out
 }

@@ -236,7 +236,7 @@ func (m *completion) verify(ctx context.Context, pieces []*messages.ListedFile) 
 
 // hash reads the pieces and returns their SHA-256.
 func (m *completion) hash(ctx context.Context, pieces []*messages.ListedFile) (digest []byte, err error) {
-	held := share{of: &m.s.batches, owner: m.tenant, part: credit.Shared}
+	held := share{of: m.s.batches, owner: m.tenant, part: credit.Shared}
 	defer held.close()
 	if err := held.take(alignBytes); err != nil {
 		return nil, err
