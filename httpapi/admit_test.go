@@ -219,7 +219,7 @@ func TestHost_ANodeWithoutTokensRejectsUnknownNames(t *testing.T) {
 
 func TestAdmission_TheMemoryOfAFormMovesToItsTenant(t *testing.T) {
 	s := newEnv(t.Context(), Config{}, nil)
-	r := (*request)(s.begin(new(fasthttp.RequestCtx), s.protocolRoutes("other", otherProtocol(nil))[0]))
+	r := (*request)(s.begin(new(fasthttp.RequestCtx), s.protocolRoutes("other", struct{ pipeline.Protocol }{})[0]))
 	held := func() []int64 { return []int64{s.anonymous.held.Load(), s.batches.held.Load()} }
 	require.NoError(t, r.Reserve(1000))
 	assert.Equal(t, []int64{1000, 0}, held())
