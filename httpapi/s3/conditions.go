@@ -54,23 +54,25 @@ func (r *request) checkRead(prefix string, row *messages.FileRow) (fresh bool, e
 }
 
 // addConditions adds If-Match and If-None-Match to a write, for the catalog to check. An ETag is resolved to the
-// current version.
+// current version, so the write fails if another one comes in between.
 func (r *request) addConditions(req *model.PutRequest) error {
 	match, noneMatch := r.field("if-match"), r.field("if-none-match")
-	if noneMatch != "" && (noneMatch != "*" || match != "") {
-		return s3err.NotImplemented.With("Header", "If-None-Match")
-	}
-	if req.MustNotExist = noneMatch != ""; match == "" {
+	if match == "" && (noneMatch == "" || noneMatch == "*") {
+		req.MustNotExist = noneMatch == "*"
 		return nil
 	}
-	row, err := r.statPath(req.Path, "")
-	if err != nil {
+	switch row, err := r.statPath(req.Path, ""); {
+	case isNotFound(err) && match == "":
+		req.MustNotExist = true
+	case err != nil:
 		return err
-	}
-	if !matchesETag(match, row) {
+	case match != "" && !matchesETag(match, row):
 		return errCondition("If-Match")
+	case noneMatch != "" && matchesETag(noneMatch, row):
+		return errCondition("If-None-Match")
+	default:
+		req.IfMatch, req.Versions = true, []uint64{row.Version}
 	}
-	req.IfMatch, req.Versions = true, []uint64{row.Version}
 	return nil
 }
 

@@ -39,6 +39,27 @@ func TestGet_SandboxesEveryResponseAndIgnoresPoisonedMetadata(t *testing.T) {
 	}
 }
 
+func TestPut_ChecksItsConditions(t *testing.T) {
+	const failed, own = "PreconditionFailed", `"d41d8cd98f00b204e9800998ecf8427e"`
+	for _, c := range []struct{ header, existing, missing string }{
+		{"If-Match: *", "", "NoSuchKey"},
+		{"If-Match: " + own, "", "NoSuchKey"},
+		{`If-Match: "other"`, failed, "NoSuchKey"},
+		{"If-None-Match: *", failed, ""},
+		{`If-None-Match: "other", ` + own, failed, ""},
+		{`If-None-Match: "other"`, "", ""},
+	} {
+		s := newSite(t)
+		s.want(c.existing, "writer", "PUT /pail/open/a", "", c.header)
+		s.want(c.missing, "writer", "PUT /pail/new", "", c.header)
+		s.store.beforePut = func(*model.PutRequest) error { // another write comes in between
+			s.store.rows["default/pail/shut/a"].Version++
+			return nil
+		}
+		s.want(failed, "writer", "PUT /pail/shut/a", "", c.header)
+	}
+}
+
 func TestParseRange(t *testing.T) {
 	for header, want := range map[string]span{
 		"bytes=0-0": {0, 1}, "bytes=3-": {3, 7}, "bytes=3-99": {3, 7}, "bytes=-4": {6, 4}, "bytes=-99": {0, 10},
