@@ -54,6 +54,7 @@ var allowed = map[string]string{
 	"HEAD /api/v1/storage/files/{path}": "rwaRWA",
 	"PUT /api/v1/storage/files/{path}":  "waWA", "DELETE /api/v1/storage/files/{path}": "waWA",
 	"POST /api/v1/storage/download": "rwaRWA",
+	"PUT /api/v1/storage/lock":      "waWA",
 	"GET /api/v1/storage/versions":  "rwaRWA", "POST /api/v1/storage/rollback": "waWA",
 	"GET /api/v1/storage/versioning": "rwaRWA", "PUT /api/v1/storage/versioning": "waWA",
 	"GET /api/v1/storage/lifecycle": "rwaRWA", "PUT /api/v1/storage/lifecycle": "waWA",

@@ -37,7 +37,7 @@ type Action struct {
 }
 
 // auditedParameters are the query parameters whose values are logged. Other values could be secrets.
-var auditedParameters = []string{"dry_run", "force"}
+var auditedParameters = []string{"dry_run", "force", "version", paramBypass}
 
 // secretForm matches a token, alone or within a text.
 var secretForm = regexp.MustCompile(model.TokenPrefix + `[A-Za-z0-9_-]{8,}`)
@@ -84,8 +84,13 @@ func (c *call) audit() {
 
 // action returns the audit line of a call, or nil if it is not audited.
 func (c *call) action() *Action {
-	if c.s.cfg.Audit == nil || !c.route.needs.audited || c.who == nil || c.withdrawn {
+	if c.s.cfg.Audit == nil || c.who == nil || c.withdrawn {
 		return nil
+	}
+	if !c.route.needs.audited {
+		if bypass, err := c.bypassesGovernance(); !bypass || err != nil {
+			return nil
+		}
 	}
 	a := c.auditAction()
 	a.Subject, a.Outcome, a.Status = c.subject(), Done, c.ctx.Response.StatusCode()

@@ -157,6 +157,7 @@ func (c *call) fileHeaders(row *messages.FileRow, whole bool) {
 	h.SetCanonical(headerNoSniff, valueNoSniff)
 	h.SetCanonical(headerPolicy, valueSandbox)
 	metaHeaders(row, h.Set)
+	lockHeaders(row, h)
 }
 
 var (

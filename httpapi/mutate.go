@@ -24,6 +24,9 @@ func (c *call) deleteFile() error {
 	if version, given := c.params["version"]; given {
 		return c.deleteVersion(ctx, tenant, path, version)
 	}
+	if _, given := c.params[paramBypass]; given {
+		return badQuery("%s goes with version; a delete without it keeps the locked version", paramBypass)
+	}
 	if err := cond.resolveDate(ctx, c.s.gw, tenant, path); err != nil {
 		return err
 	}

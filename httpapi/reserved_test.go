@@ -20,6 +20,7 @@ func TestRecordsDir_CannotBeChanged(t *testing.T) {
 		{"POST", "/move", `{"from":"/.s3/buckets/b","to":"/b"}`},
 		{"POST", "/move", `{"from":"/a","to":"/.s3/buckets/b","overwrite":true}`},
 		{"POST", "/copy", `{"from":"/a","to":"/.s3/buckets/b","overwrite":true}`},
+		{"PUT", "/lock", `{"path":"/.s3/buckets/b","legal_hold":true}`},
 		{"POST", "/rollback", `{"steps":[{"path":"/.s3/buckets/b","version":1}]}`},
 		{"POST", "/retier", `{"path":"/.s3/buckets/b","tier":3}`},
 		{"POST", "/retier", `{"prefix":"/.s3/","tier":3}`},

@@ -44,7 +44,7 @@ func storageRoutes() []declaration {
 		{"PUT", "/files/{path:*}?*", needWrite, (*call).putFile, (*call).expectPut},
 		{"GET", "/files/{path:*}?*", needRead, (*call).getFile, nil},
 		{"HEAD", "/files/{path:*}?*", needRead, (*call).getFile, nil},
-		{"DELETE", "/files/{path:*}?version", needWrite, (*call).deleteFile, nil},
+		{"DELETE", "/files/{path:*}?version&bypass_governance", needWrite, (*call).deleteFile, nil},
 		{"POST", "/move", needWrite, (*call).moveFile, json},
 		{"POST", "/download?path&version", needForm, (*call).download, nil}, // POST for its form; it changes nothing
 		{"POST", "/copy", needWrite, (*call).copyFile, json},
@@ -53,6 +53,7 @@ func storageRoutes() []declaration {
 		{"POST", "/rollback", needWrite, (*call).rollBack, json},
 		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
 		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
+		{"PUT", "/lock?bypass_governance", needWrite, (*call).changeLock, json},
 		{"GET", "/lifecycle?prefix", needRead, (*call).listLifecycle, nil},
 		{"PUT", "/lifecycle?dry_run", needWrite, (*call).setLifecycle, json},
 		{"DELETE", "/lifecycle?prefix&dry_run", needWrite, (*call).removeLifecycle, json},

@@ -39,6 +39,7 @@ var (
 		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{},
 		api.RebalanceRequest{}, api.JobRequest{},
 		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.Rollback{}, api.LinkRequest{},
+		api.LockChange{},
 		api.LinkChange{},
 		api.UploadCompletion{}, api.BatchRange{}, api.BatchStat{},
 		api.Config{}, // the schema is that of the change, too, in which every setting may be left out

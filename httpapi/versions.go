@@ -66,8 +66,12 @@ func (c *call) deleteVersion(ctx context.Context, tenant, path, version string) 
 		return badQuery(
 			"a version never changes, so its delete takes no condition; leave If-Match and If-Unmodified-Since out")
 	}
+	bypass, err := c.bypassesGovernance()
+	if err != nil {
+		return err
+	}
 	_, err = c.s.gw.ChangeVersion(ctx, &messages.ChangeVersion{
-		Tenant: tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE,
+		Tenant: tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE, BypassGovernance: bypass,
 	})
 	c.ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
 	return err
@@ -143,7 +147,7 @@ func (c *call) listVersions() error {
 				ETag: string(appendETag(nil, row.Version, row.Crc32C)), ModifiedAt: moment(row.ModifiedUnixMs),
 			},
 			Current: !row.Old(), DeleteMarker: row.DeleteMarker, StoredAt: stampTime(row.StoredStamp),
-			RestoredFrom: row.RestoredFrom,
+			RestoredFrom: row.RestoredFrom, Lock: lockOf(row),
 		})
 	}
 	if reply.Next != "" { // the cursor holds the moment, so that all pages of "now" show the same one
@@ -225,6 +229,7 @@ func (c *call) listVersioning() error {
 		if row.State == messages.VersioningState_VERSIONING_ENABLED {
 			rule.State, rule.CompleteSince = api.VersioningEnabled, stampTime(row.CompleteStamp)
 		}
+		rule.DirectoryLock = directoryLockOf(row.Lock)
 		out.Rules = append(out.Rules, rule)
 	}
 	return c.answerValue(out)
@@ -232,7 +237,8 @@ func (c *call) listVersioning() error {
 
 // changeVersioning answers PUT /versioning with the tenant's rules after the change.
 func (c *call) changeVersioning() error {
-	obj, err := c.readObject("prefix", "state", "keep_seconds")
+	obj, err := c.readObject("prefix", "state", "keep_seconds",
+		"object_lock", "default_retention_mode", "default_retention_seconds")
 	if err != nil {
 		return err
 	}
@@ -249,6 +255,9 @@ func (c *call) changeVersioning() error {
 		return err
 	}
 	if rule.KeepSeconds, err = obj.count("keep_seconds"); err != nil {
+		return err
+	}
+	if rule.Lock, err = decodeLockRule(obj); err != nil {
 		return err
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)

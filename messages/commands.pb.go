@@ -32,6 +32,7 @@ const (
 	ChangeVersion_RESTORE            ChangeVersion_Action = 2 // its content and attributes become a new current version; no bytes are copied
 	ChangeVersion_SET_META           ChangeVersion_Action = 3 // sets one hidden entry of its metadata; an empty value removes the entry
 	ChangeVersion_ROLL_BACK          ChangeVersion_Action = 4 // all of `steps` or none, at one moment. path and version_id are not used
+	ChangeVersion_SET_LOCK           ChangeVersion_Action = 5 // sets its legal hold if `lock` has one, and its retention with set_retention
 )
 
 // Enum value maps for ChangeVersion_Action.
@@ -42,6 +43,7 @@ var (
 		2: "RESTORE",
 		3: "SET_META",
 		4: "ROLL_BACK",
+		5: "SET_LOCK",
 	}
 	ChangeVersion_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -49,6 +51,7 @@ var (
 		"RESTORE":            2,
 		"SET_META":           3,
 		"ROLL_BACK":          4,
+		"SET_LOCK":           5,
 	}
 )
 
@@ -1276,7 +1279,8 @@ type FileAttributes struct {
 	Conditions     *Conditions            `protobuf:"bytes,9,opt,name=conditions,proto3" json:"conditions,omitempty"`
 	ModifiedUnixMs int64                  `protobuf:"varint,10,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"` // 0: the proposal's time
 	// The write is a change of a linked cluster, and applies only if it is newer.
-	LinkStamp     *LinkStamp `protobuf:"bytes,11,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`
+	LinkStamp     *LinkStamp  `protobuf:"bytes,11,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`
+	Lock          *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"` // without a retention, the version gets the default of its directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1384,6 +1388,13 @@ func (x *FileAttributes) GetModifiedUnixMs() int64 {
 func (x *FileAttributes) GetLinkStamp() *LinkStamp {
 	if x != nil {
 		return x.LinkStamp
+	}
+	return nil
+}
+
+func (x *FileAttributes) GetLock() *ObjectLock {
+	if x != nil {
+		return x.Lock
 	}
 	return nil
 }
@@ -1823,6 +1834,7 @@ type SetVersioning struct {
 	State         VersioningState        `protobuf:"varint,3,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
 	SetKeep       bool                   `protobuf:"varint,4,opt,name=set_keep,json=setKeep,proto3" json:"set_keep,omitempty"` // false: keep_seconds stays as it applies to the directory now
 	KeepSeconds   uint64                 `protobuf:"varint,5,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
+	Lock          *LockRule              `protobuf:"bytes,6,opt,name=lock,proto3" json:"lock,omitempty"` // empty: it stays as it is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1892,18 +1904,29 @@ func (x *SetVersioning) GetKeepSeconds() uint64 {
 	return 0
 }
 
+func (x *SetVersioning) GetLock() *LockRule {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
 // Acts on one version of a file, current or old.
 type ChangeVersion struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	VersionId     uint64                 `protobuf:"varint,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // 0: the current version; model.NullVersion: the null version
-	Action        ChangeVersion_Action   `protobuf:"varint,4,opt,name=action,proto3,enum=tiercel.v1.ChangeVersion_Action" json:"action,omitempty"`
-	MetaName      string                 `protobuf:"bytes,5,opt,name=meta_name,json=metaName,proto3" json:"meta_name,omitempty"`
-	MetaValue     string                 `protobuf:"bytes,6,opt,name=meta_value,json=metaValue,proto3" json:"meta_value,omitempty"`
-	Steps         []*ChangeVersion_Step  `protobuf:"bytes,7,rep,name=steps,proto3" json:"steps,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Tenant       string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path         string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	VersionId    uint64                 `protobuf:"varint,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // 0: the current version; model.NullVersion: the null version
+	Action       ChangeVersion_Action   `protobuf:"varint,4,opt,name=action,proto3,enum=tiercel.v1.ChangeVersion_Action" json:"action,omitempty"`
+	MetaName     string                 `protobuf:"bytes,5,opt,name=meta_name,json=metaName,proto3" json:"meta_name,omitempty"`
+	MetaValue    string                 `protobuf:"bytes,6,opt,name=meta_value,json=metaValue,proto3" json:"meta_value,omitempty"`
+	Steps        []*ChangeVersion_Step  `protobuf:"bytes,7,rep,name=steps,proto3" json:"steps,omitempty"`
+	Lock         *ObjectLock            `protobuf:"bytes,8,opt,name=lock,proto3" json:"lock,omitempty"`
+	SetRetention bool                   `protobuf:"varint,9,opt,name=set_retention,json=setRetention,proto3" json:"set_retention,omitempty"`
+	// With DELETE and SET_LOCK. The interface has checked that the caller may bypass a governance retention.
+	BypassGovernance bool `protobuf:"varint,10,opt,name=bypass_governance,json=bypassGovernance,proto3" json:"bypass_governance,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ChangeVersion) Reset() {
@@ -1983,6 +2006,27 @@ func (x *ChangeVersion) GetSteps() []*ChangeVersion_Step {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *ChangeVersion) GetLock() *ObjectLock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+func (x *ChangeVersion) GetSetRetention() bool {
+	if x != nil {
+		return x.SetRetention
+	}
+	return false
+}
+
+func (x *ChangeVersion) GetBypassGovernance() bool {
+	if x != nil {
+		return x.BypassGovernance
+	}
+	return false
 }
 
 // Does a bounded part of the work that is due by the clock of ExpiryRow. The result's id is not 0 if more may be due.
@@ -4878,7 +4922,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0esource_version\x18\x05 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rsourceVersion\x12+\n" +
 	"\fsame_content\x18\x06 \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vsameContent\x12+\n" +
 	"\fmark_missing\x18\a \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vmarkMissing\x12\x1d\n" +
-	"\aby_rule\x18\b \x01(\bB\x04\xc0\xf3\x18\x05R\x06byRule\"\xda\x03\n" +
+	"\aby_rule\x18\b \x01(\bB\x04\xc0\xf3\x18\x05R\x06byRule\"\x8c\x04\n" +
 	"\x0eFileAttributes\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4896,7 +4940,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x10modified_unix_ms\x18\n" +
 	" \x01(\x03R\x0emodifiedUnixMs\x12:\n" +
 	"\n" +
-	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\x03R\tlinkStamp\x1a7\n" +
+	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\x03R\tlinkStamp\x120\n" +
+	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockB\x04\xc0\xf3\x18\x06R\x04lock\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
@@ -4933,13 +4978,14 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\";\n" +
 	"\vComposePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xb0\x01\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe0\x01\n" +
 	"\rSetVersioning\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12\x19\n" +
 	"\bset_keep\x18\x04 \x01(\bR\asetKeep\x12!\n" +
-	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\"\x99\x03\n" +
+	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\x12.\n" +
+	"\x04lock\x18\x06 \x01(\v2\x14.tiercel.v1.LockRuleB\x04\xc0\xf3\x18\x06R\x04lock\"\xc1\x04\n" +
 	"\rChangeVersion\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -4949,18 +4995,23 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tmeta_name\x18\x05 \x01(\tR\bmetaName\x12\x1d\n" +
 	"\n" +
 	"meta_value\x18\x06 \x01(\tR\tmetaValue\x124\n" +
-	"\x05steps\x18\a \x03(\v2\x1e.tiercel.v1.ChangeVersion.StepR\x05steps\x1a9\n" +
+	"\x05steps\x18\a \x03(\v2\x1e.tiercel.v1.ChangeVersion.StepR\x05steps\x120\n" +
+	"\x04lock\x18\b \x01(\v2\x16.tiercel.v1.ObjectLockB\x04\xc0\xf3\x18\x06R\x04lock\x12)\n" +
+	"\rset_retention\x18\t \x01(\bB\x04\xc0\xf3\x18\x06R\fsetRetention\x125\n" +
+	"\x11bypass_governance\x18\n" +
+	" \x01(\bB\b\xc0\xf3\x18\x06\xc8\xf3\x18\x01R\x10bypassGovernance\x1a9\n" +
 	"\x04Step\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x02 \x01(\x04R\tversionId\"V\n" +
+	"version_id\x18\x02 \x01(\x04R\tversionId\"j\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x01\x12\v\n" +
 	"\aRESTORE\x10\x02\x12\f\n" +
 	"\bSET_META\x10\x03\x12\r\n" +
-	"\tROLL_BACK\x10\x04\"'\n" +
+	"\tROLL_BACK\x10\x04\x12\x12\n" +
+	"\bSET_LOCK\x10\x05\x1a\x04\xd0\xf3\x18\x06\"'\n" +
 	"\x06Expire\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\x04R\telapsedMs\"}\n" +
@@ -5281,16 +5332,18 @@ var file_messages_commands_proto_goTypes = []any{
 	(*TierRow)(nil),            // 62: tiercel.v1.TierRow
 	(*Settings)(nil),           // 63: tiercel.v1.Settings
 	(*LinkStamp)(nil),          // 64: tiercel.v1.LinkStamp
-	(*Extent)(nil),             // 65: tiercel.v1.Extent
-	(VersioningState)(0),       // 66: tiercel.v1.VersioningState
-	(*WorkerRow)(nil),          // 67: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 68: tiercel.v1.Election
-	(WorkerState)(0),           // 69: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 70: tiercel.v1.StormBrake
-	(JobKind)(0),               // 71: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 72: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 73: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 74: tiercel.v1.LicenseRow
+	(*ObjectLock)(nil),         // 65: tiercel.v1.ObjectLock
+	(*Extent)(nil),             // 66: tiercel.v1.Extent
+	(VersioningState)(0),       // 67: tiercel.v1.VersioningState
+	(*LockRule)(nil),           // 68: tiercel.v1.LockRule
+	(*WorkerRow)(nil),          // 69: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 70: tiercel.v1.Election
+	(WorkerState)(0),           // 71: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 72: tiercel.v1.StormBrake
+	(JobKind)(0),               // 73: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 74: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 75: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 76: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5349,43 +5402,46 @@ var file_messages_commands_proto_depIdxs = []int32{
 	56, // 53: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
 	4,  // 54: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
 	64, // 55: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	5,  // 56: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	65, // 57: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 58: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 59: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 60: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 61: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 62: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	66, // 63: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	0,  // 64: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	57, // 65: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	58, // 66: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	65, // 67: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 68: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	67, // 69: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	68, // 70: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	69, // 71: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	69, // 72: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	70, // 73: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 74: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 75: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	65, // 76: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	65, // 77: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	39, // 78: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	65, // 79: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	65, // 80: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	71, // 81: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	72, // 82: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	73, // 83: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	63, // 84: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	62, // 85: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	74, // 86: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 87: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	65, // 56: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	5,  // 57: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	66, // 58: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 59: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 60: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 61: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 62: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 63: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	67, // 64: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	68, // 65: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	0,  // 66: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	57, // 67: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	65, // 68: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	58, // 69: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	66, // 70: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 71: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	69, // 72: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	70, // 73: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	71, // 74: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	71, // 75: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	72, // 76: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 77: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 78: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	66, // 79: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	66, // 80: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	39, // 81: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	66, // 82: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	66, // 83: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	73, // 84: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	74, // 85: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	75, // 86: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	63, // 87: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	62, // 88: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	76, // 89: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 90: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }

@@ -24,7 +24,7 @@ func SizeAtMost(c *Command) int {
 	put := c.GetPutFile()
 	f := put.GetFile()
 	if f == nil || len(put.Extents) != 1 || len(f.Meta) > 0 || f.Conditions != nil || f.LinkStamp != nil ||
-		put.Shares != nil {
+		put.Shares != nil || f.Lock != nil {
 		return proto.Size(c)
 	}
 	return numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)

@@ -412,9 +412,10 @@ type FileRow struct {
 	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
 	// On the clock of ExpiryRow: when it was stored at its path, or of an old version when it was replaced. 0: before
 	// cluster version 5.
-	AgesFromMs    uint64     `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
-	LinkStamp     *LinkStamp `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`           // empty: no link has seen this version
-	ChargedBytes  uint64     `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
+	AgesFromMs    uint64      `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
+	LinkStamp     *LinkStamp  `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`           // empty: no link has seen this version
+	ChargedBytes  uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
+	Lock          *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"`                                      // empty: it has no retention and never had a hold
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -589,6 +590,151 @@ func (x *FileRow) GetChargedBytes() uint64 {
 	return 0
 }
 
+func (x *FileRow) GetLock() *ObjectLock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+// The retention and the legal hold of one version (cluster/lock).
+type ObjectLock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mode          uint32                 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"` // model.LockMode; 0: no retention
+	UntilUnixMs   int64                  `protobuf:"varint,2,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	EndsMs        uint64                 `protobuf:"varint,3,opt,name=ends_ms,json=endsMs,proto3" json:"ends_ms,omitempty"`       // only in rows: the end of the retention on the clock of ExpiryRow
+	PeriodMs      uint64                 `protobuf:"varint,4,opt,name=period_ms,json=periodMs,proto3" json:"period_ms,omitempty"` // only in commands: model.Lock.Period
+	LegalHold     *bool                  `protobuf:"varint,5,opt,name=legal_hold,json=legalHold,proto3,oneof" json:"legal_hold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObjectLock) Reset() {
+	*x = ObjectLock{}
+	mi := &file_messages_rows_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObjectLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObjectLock) ProtoMessage() {}
+
+func (x *ObjectLock) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
+func (*ObjectLock) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ObjectLock) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *ObjectLock) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
+func (x *ObjectLock) GetEndsMs() uint64 {
+	if x != nil {
+		return x.EndsMs
+	}
+	return 0
+}
+
+func (x *ObjectLock) GetPeriodMs() uint64 {
+	if x != nil {
+		return x.PeriodMs
+	}
+	return 0
+}
+
+func (x *ObjectLock) GetLegalHold() bool {
+	if x != nil && x.LegalHold != nil {
+		return *x.LegalHold
+	}
+	return false
+}
+
+// Enables object lock in a directory. With a mode, it is the retention of each new version that names none.
+type LockRule struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mode          uint32                 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	Seconds       uint64                 `protobuf:"varint,2,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	InYears       bool                   `protobuf:"varint,3,opt,name=in_years,json=inYears,proto3" json:"in_years,omitempty"` // S3 shows the period in years of 365 days, not in days
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockRule) Reset() {
+	*x = LockRule{}
+	mi := &file_messages_rows_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockRule) ProtoMessage() {}
+
+func (x *LockRule) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockRule.ProtoReflect.Descriptor instead.
+func (*LockRule) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LockRule) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *LockRule) GetSeconds() uint64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+func (x *LockRule) GetInYears() bool {
+	if x != nil {
+		return x.InYears
+	}
+	return false
+}
+
 // LinkStamp names one change of a path in both clusters of a link (cluster/link).
 type LinkStamp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -604,7 +750,7 @@ type LinkStamp struct {
 
 func (x *LinkStamp) Reset() {
 	*x = LinkStamp{}
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -616,7 +762,7 @@ func (x *LinkStamp) String() string {
 func (*LinkStamp) ProtoMessage() {}
 
 func (x *LinkStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -629,7 +775,7 @@ func (x *LinkStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp.ProtoReflect.Descriptor instead.
 func (*LinkStamp) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+	return file_messages_rows_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LinkStamp) GetLink() uint64 {
@@ -685,7 +831,7 @@ type ManifestRow struct {
 
 func (x *ManifestRow) Reset() {
 	*x = ManifestRow{}
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +843,7 @@ func (x *ManifestRow) String() string {
 func (*ManifestRow) ProtoMessage() {}
 
 func (x *ManifestRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +856,7 @@ func (x *ManifestRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestRow.ProtoReflect.Descriptor instead.
 func (*ManifestRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+	return file_messages_rows_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ManifestRow) GetExtents() []*Extent {
@@ -739,7 +885,7 @@ type VolumeMember struct {
 
 func (x *VolumeMember) Reset() {
 	*x = VolumeMember{}
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +897,7 @@ func (x *VolumeMember) String() string {
 func (*VolumeMember) ProtoMessage() {}
 
 func (x *VolumeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +910,7 @@ func (x *VolumeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMember.ProtoReflect.Descriptor instead.
 func (*VolumeMember) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{4}
+	return file_messages_rows_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VolumeMember) GetNode() string {
@@ -855,7 +1001,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +1013,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +1026,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{5}
+	return file_messages_rows_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LostRange) GetFrom() uint64 {
@@ -938,7 +1084,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1096,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1109,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{6}
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VolumeRow) GetId() uint64 {
@@ -1130,7 +1276,7 @@ type TenantRow struct {
 
 func (x *TenantRow) Reset() {
 	*x = TenantRow{}
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1288,7 @@ func (x *TenantRow) String() string {
 func (*TenantRow) ProtoMessage() {}
 
 func (x *TenantRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1301,7 @@ func (x *TenantRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRow.ProtoReflect.Descriptor instead.
 func (*TenantRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TenantRow) GetUsedBytes() int64 {
@@ -1228,7 +1374,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1240,7 +1386,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1253,7 +1399,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -1295,7 +1441,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1453,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1466,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -1345,15 +1491,16 @@ type VersioningRow struct {
 	State  VersioningState        `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
 	// How long a replaced version is kept; 0: for ever. From version 5 on it is stored in a LifecycleRule, and only
 	// listings fill it in.
-	KeepSeconds   uint64 `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
-	CompleteStamp uint64 `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
+	KeepSeconds   uint64    `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
+	CompleteStamp uint64    `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
+	Lock          *LockRule `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`                                         // empty: that of the rule above, which listings fill in
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1512,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1525,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -1409,6 +1556,13 @@ func (x *VersioningRow) GetCompleteStamp() uint64 {
 	return 0
 }
 
+func (x *VersioningRow) GetLock() *LockRule {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
 // expired row: h/<tenant>. Where the history of a tenant has gaps because versions have expired or were deleted.
 type ExpiredRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1420,7 +1574,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1586,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1599,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -1485,7 +1639,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1651,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1664,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1610,7 +1764,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1776,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1789,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1676,7 +1830,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1842,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1855,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1732,7 +1886,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1898,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1911,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1810,7 +1964,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1976,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1989,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -1906,7 +2060,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2072,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2085,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -2061,7 +2215,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2227,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2240,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -2172,7 +2326,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2338,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2351,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2385,7 +2539,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2551,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2564,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2455,7 +2609,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2621,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2634,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2605,7 +2759,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2771,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2784,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2677,7 +2831,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2843,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2856,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -2866,7 +3020,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +3032,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +3045,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3032,7 +3186,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3198,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3211,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -3094,7 +3248,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3260,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3119,7 +3273,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3165,7 +3319,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3331,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3344,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3264,7 +3418,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3430,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3443,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3393,7 +3547,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3405,7 +3559,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3418,7 +3572,7 @@ func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp_Seen.ProtoReflect.Descriptor instead.
 func (*LinkStamp_Seen) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *LinkStamp_Seen) GetOrigin() uint64 {
@@ -3446,7 +3600,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3612,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3625,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -3510,7 +3664,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\x8f\x06\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xc5\x06\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3536,10 +3690,24 @@ const file_messages_rows_proto_rawDesc = "" +
 	"agesFromMs\x124\n" +
 	"\n" +
 	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12#\n" +
-	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x1a7\n" +
+	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x124\n" +
+	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockB\b\xc0\xf3\x18\x06\xc8\xf3\x18\x01R\x04lock\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe9\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x01\n" +
+	"\n" +
+	"ObjectLock\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\"\n" +
+	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\x12\x17\n" +
+	"\aends_ms\x18\x03 \x01(\x04R\x06endsMs\x12\x1b\n" +
+	"\tperiod_ms\x18\x04 \x01(\x04R\bperiodMs\x12\"\n" +
+	"\n" +
+	"legal_hold\x18\x05 \x01(\bH\x00R\tlegalHold\x88\x01\x01B\r\n" +
+	"\v_legal_hold\"S\n" +
+	"\bLockRule\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x18\n" +
+	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12\x19\n" +
+	"\bin_years\x18\x03 \x01(\bR\ainYears\"\xe9\x01\n" +
 	"\tLinkStamp\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\x06R\x04link\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
@@ -3624,12 +3792,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04span\x18\x04 \x01(\v2\x15.tiercel.v1.ClockSpanR\x04span\"5\n" +
 	"\tClockSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04last\"\xa4\x01\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"\xce\x01\n" +
 	"\rVersioningRow\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12!\n" +
 	"\fkeep_seconds\x18\x03 \x01(\x04R\vkeepSeconds\x12%\n" +
-	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\"\xca\x01\n" +
+	"\x0ecomplete_stamp\x18\x04 \x01(\x04R\rcompleteStamp\x12(\n" +
+	"\x04lock\x18\x05 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\"\xca\x01\n" +
 	"\n" +
 	"ExpiredRow\x12.\n" +
 	"\x04gaps\x18\x01 \x03(\v2\x1a.tiercel.v1.ExpiredRow.GapR\x04gaps\x12+\n" +
@@ -3926,7 +4095,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -3935,82 +4104,86 @@ var file_messages_rows_proto_goTypes = []any{
 	(JobState)(0),            // 4: tiercel.v1.JobState
 	(*Extent)(nil),           // 5: tiercel.v1.Extent
 	(*FileRow)(nil),          // 6: tiercel.v1.FileRow
-	(*LinkStamp)(nil),        // 7: tiercel.v1.LinkStamp
-	(*ManifestRow)(nil),      // 8: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),     // 9: tiercel.v1.VolumeMember
-	(*LostRange)(nil),        // 10: tiercel.v1.LostRange
-	(*VolumeRow)(nil),        // 11: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),        // 12: tiercel.v1.TenantRow
-	(*VersionClock)(nil),     // 13: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),        // 14: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),    // 15: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),       // 16: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),        // 17: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 18: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 19: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 20: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 21: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 22: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 23: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 24: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 25: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 26: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 27: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 28: tiercel.v1.Settings
-	(*JobRow)(nil),           // 29: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 30: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 31: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 32: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 33: tiercel.v1.CommandResult
-	nil,                      // 34: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),   // 35: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),   // 36: tiercel.v1.ExpiredRow.Gap
-	nil,                      // 37: tiercel.v1.CommandResult.DetailsEntry
-	(*LifecycleTotals)(nil),  // 38: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),        // 39: tiercel.v1.BackupPin
+	(*ObjectLock)(nil),       // 7: tiercel.v1.ObjectLock
+	(*LockRule)(nil),         // 8: tiercel.v1.LockRule
+	(*LinkStamp)(nil),        // 9: tiercel.v1.LinkStamp
+	(*ManifestRow)(nil),      // 10: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),     // 11: tiercel.v1.VolumeMember
+	(*LostRange)(nil),        // 12: tiercel.v1.LostRange
+	(*VolumeRow)(nil),        // 13: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),        // 14: tiercel.v1.TenantRow
+	(*VersionClock)(nil),     // 15: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),        // 16: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),    // 17: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),       // 18: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),        // 19: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 20: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 21: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 22: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 23: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 24: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 25: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 26: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 27: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 28: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 29: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 30: tiercel.v1.Settings
+	(*JobRow)(nil),           // 31: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 32: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 33: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 34: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 35: tiercel.v1.CommandResult
+	nil,                      // 36: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),   // 37: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),   // 38: tiercel.v1.ExpiredRow.Gap
+	nil,                      // 39: tiercel.v1.CommandResult.DetailsEntry
+	(*LifecycleTotals)(nil),  // 40: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),        // 41: tiercel.v1.BackupPin
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	34, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	7,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	35, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	5,  // 4: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 5: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	9,  // 6: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	10, // 7: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	27, // 8: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	27, // 9: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	13, // 10: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	14, // 11: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 12: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	36, // 13: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	14, // 14: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	38, // 15: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	38, // 16: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	19, // 17: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	33, // 18: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	33, // 19: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 20: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	23, // 21: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 22: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 23: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	32, // 24: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	31, // 25: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	28, // 26: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	26, // 27: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	27, // 28: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	25, // 29: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	27, // 30: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	39, // 31: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 32: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 33: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	30, // 34: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	37, // 35: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	36, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	9,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	7,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	37, // 4: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	5,  // 5: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 6: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	11, // 7: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	12, // 8: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	29, // 9: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	29, // 10: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	15, // 11: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	16, // 12: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 13: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	8,  // 14: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	38, // 15: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	16, // 16: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	40, // 17: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	40, // 18: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	21, // 19: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	35, // 20: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	35, // 21: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 22: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	25, // 23: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 24: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 25: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	34, // 26: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	33, // 27: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	30, // 28: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	28, // 29: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	29, // 30: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	27, // 31: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	29, // 32: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	41, // 33: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 34: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 35: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	32, // 36: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	39, // 37: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4021,13 +4194,14 @@ func file_messages_rows_proto_init() {
 	file_messages_lifecycle_proto_init()
 	file_messages_options_proto_init()
 	file_messages_space_proto_init()
+	file_messages_rows_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -54,7 +54,7 @@ func (c *Client) put(
 func attributes(req *model.PutRequest, modified int64) *messages.FileAttributes {
 	f := &messages.FileAttributes{
 		Tenant: req.Tenant, Path: req.Path, Tier: uint32(req.Placed), TierAsked: uint32(req.Tier),
-		ContentType: req.ContentType, Meta: req.Meta, ModifiedUnixMs: modified,
+		ContentType: req.ContentType, Meta: req.Meta, ModifiedUnixMs: modified, Lock: messages.LockOf(req.Lock),
 	}
 	if req.MustNotExist || req.MustExist || req.IfMatch || req.Source != "" {
 		f.Conditions = &messages.Conditions{

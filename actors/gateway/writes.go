@@ -54,7 +54,7 @@ func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
 		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(),
 		ContentType: f.GetContentType(), Meta: maps.Clone(f.GetMeta()),
 		SizeBytes: f.GetSizeBytes(), Crc32C: f.GetCrc32C(), Conditions: f.GetConditions(),
-		ModifiedUnixMs: f.GetModifiedUnixMs(), LinkStamp: f.GetLinkStamp(),
+		ModifiedUnixMs: f.GetModifiedUnixMs(), LinkStamp: f.GetLinkStamp(), Lock: f.GetLock(),
 	}
 }
 

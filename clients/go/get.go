@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 )
 
 // maxRestarts bounds how often one download begins anew because the file was
@@ -27,6 +28,7 @@ type Info struct {
 	ModifiedAt     time.Time
 	ContentType    string
 	Meta           map[string]string // X-Meta-*, names in lower case and without the prefix
+	Lock           api.Lock
 }
 
 // Sink takes a download in order. Restart discards what has been written, to
@@ -255,7 +257,7 @@ func infoOf(op string, resp *http.Response) (Info, error) {
 	info := Info{
 		SizeBytes: resp.ContentLength, ETag: h.Get("ETag"), ChecksumCRC32C: h.Get("X-Checksum-Crc32c"),
 		Tier: h.Get("X-Storage-Tier"), Version: h.Get("X-Storage-Version"),
-		ContentType: h.Get("Content-Type"), Meta: map[string]string{},
+		ContentType: h.Get("Content-Type"), Meta: map[string]string{}, Lock: lockOf(h),
 	}
 	for header := range h {
 		if name, ok := strings.CutPrefix(header, "X-Meta-"); ok {

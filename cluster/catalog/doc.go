@@ -24,7 +24,7 @@
 // pins.go. For lifecycle rules: deadlines.go and expiry.go.
 //
 // It imports cluster/link (for links.go and link_*.go), cluster/lifecycle (what the rules mean for a file),
-// cluster/archive (for lostfound.go),
+// cluster/archive (for lostfound.go), cluster/lock (for locks.go),
 // cluster/compaction (which volumes are damaged), cluster/model, cluster/tier, cluster/license (what a licence allows;
 // it verifies no signature), cluster/quota (what a file counts), cluster/settings (which settings are shares),
 // cluster/upgrade (which version brought what), messages and store/kv. Its tests also import cluster/affected.

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -121,8 +122,12 @@ func (c *Catalog) expireRows(e entry) {
 			c.remove(key)
 			c.schedule(owner)
 		case row.Old():
+			if c.purge(e, tenant, path, row) != nil {
+				row.Lock = lock.Recheck(row.Lock, c.now(e))
+				c.setRow(owner, row)
+				continue
+			}
 			gaps[tenant] = append(gaps[tenant], gapOf(path, row))
-			c.dropRow(tenant, path, row)
 			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
 		case model.InRecordsDir(path):
 			c.noteRemoval(e, tenant)

@@ -165,6 +165,11 @@ func (c *Catalog) checkReplace(
 	if refused := c.checkRequestedTier(file); refused != nil {
 		return refused
 	}
+	if file.Lock != nil && file.LinkStamp == nil {
+		if refused := c.checkLock(file.Tenant, file.Path, file.Lock); refused != nil {
+			return refused
+		}
+	}
 	if sameContent(file, old) {
 		freed += quota.Charged(old)
 	} else {
@@ -213,7 +218,9 @@ func (c *Catalog) replaceFile(
 	case c.ruleFor(file.Tenant, file.Path) == nil:
 	case sameContent(file, old):
 		row.FirstVersion, row.Versioned, row.StoredStamp = old.VersionID(), old.Versioned, old.StoredStamp
+		row.Lock = c.keptLock(e, file, old)
 	default:
+		row.Lock = file.Lock
 		res := c.addVersion(e, file.Tenant, file.Path, old, row)
 		c.remember(e, file, res)
 		return res

@@ -69,6 +69,10 @@ func (c *Catalog) pathsOf(cmd *messages.Command, file *messages.FileAttributes) 
 			}
 			return tenant, append(paths, deleted...)
 		}
+		if l := c.linkOver(tenant, path); l != nil && !link.Writable(l.row) &&
+			k.ChangeVersion.GetAction() == messages.ChangeVersion_SET_LOCK {
+			return "", nil // a link releases no lock, so the target's clients must be able to
+		}
 		row := c.Version(tenant, path, k.ChangeVersion.GetVersionId())
 		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE &&
 			row.VersionID() != c.Newest(tenant, path).VersionID() {

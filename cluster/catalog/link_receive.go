@@ -149,6 +149,7 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path})
 	} else {
 		file := link.Attributes(tenant, in)
+		file.Conditions = &messages.Conditions{SameContent: link.SameVersion(local.Row, in.Stamp, file.ModifiedUnixMs)}
 		row := c.newRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents =
 			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents

@@ -29,6 +29,7 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 			rule = proto.CloneOf(rule)
 			rule.KeepSeconds = cmp.Or(rule.KeepSeconds, c.lifecycle[m.Tenant].For(rule.Prefix).KeepSeconds)
 			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
+			rule.Lock = c.lockRuleFor(m.Tenant, rule.Prefix)
 			reply.Rules = append(reply.Rules, rule)
 		}
 	case m.Of == messages.List_FILES && m.DirectoryFile == "":

@@ -98,6 +98,9 @@ func (a *audit) fileRow(key, rest, value string) {
 		return
 	}
 	a.versionRow(key, tenant, path, row)
+	if row.Lock != nil && (a.c.lockRuleFor(tenant, path) == nil || !enabled(a.c.ruleFor(tenant, path))) {
+		a.problem("file %q has a lock, but its directory has no object lock or does not keep versions", key)
+	}
 	a.planned(key, deadlines(a.c.plan(tenant, path, row)))
 	t := sum(a.usage, tenant)
 	t.Files++

@@ -1,10 +1,13 @@
 package catalog
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
@@ -56,6 +59,10 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 		return badField("state")
 	case set.KeepSeconds > model.MaxKeepSeconds:
 		return tooLarge("keep_seconds", model.MaxKeepSeconds)
+	}
+	switch refused := c.checkLockRule(set); {
+	case refused != nil:
+		return refused
 	case set.State == messages.VersioningState_VERSIONING_OFF:
 		return c.removeRule(e, tenant, prefix)
 	case c.rules[tenant][prefix] == nil && len(c.rules[tenant]) >= MaxRulesPerTenant:
@@ -65,6 +72,7 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 	rule := &messages.VersioningRow{
 		Prefix: prefix, State: set.State, KeepSeconds: before.GetKeepSeconds(),
 		CompleteStamp: c.completeStamp(e, tenant, before),
+		Lock:          cmp.Or(proto.CloneOf(set.Lock), c.rules[tenant][prefix].GetLock()),
 	}
 	if set.SetKeep && c.since(upgrade.Pins) {
 		c.setKeep(tenant, prefix, new(set.KeepSeconds))
@@ -120,9 +128,9 @@ func (c *Catalog) noteEdit(e entry, tenant string) {
 // completeFrom records that a rule lacks versions that were current before a stamp.
 func (c *Catalog) completeFrom(tenant string, rule *messages.VersioningRow, stamp uint64) {
 	if stamp > rule.CompleteStamp {
-		c.setRule(tenant, &messages.VersioningRow{
-			Prefix: rule.Prefix, State: rule.State, KeepSeconds: rule.KeepSeconds, CompleteStamp: stamp,
-		})
+		rule = proto.CloneOf(rule)
+		rule.CompleteStamp = stamp
+		c.setRule(tenant, rule)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/link"
+	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/upgrade"
@@ -82,18 +83,22 @@ func (c *Catalog) freedBy(tenant, path string, current *messages.FileRow) int64 
 	return quota.Charged(c.displaced(tenant, path, current))
 }
 
-// sameContent reports whether a write only moves the current file to another tier.
+// sameContent reports whether a write only moves the current file to another tier. Bytes from a link never replace
+// those of a locked version, because a checksum can be forged.
 func sameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
-	return (file.Conditions.GetSameContent() || link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs)) &&
-		current != nil &&
+	linked := link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs) && current.Lock == nil
+	return (file.Conditions.GetSameContent() || linked) && current != nil &&
 		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
 }
 
 // addVersion makes a row the newest of its path. The current file, which may be nil,
-// becomes an old version unless it is displaced.
+// becomes an old version unless it is displaced. row.Lock is the requested lock.
 func (c *Catalog) addVersion(e entry, tenant, path string, current, row *messages.FileRow) *messages.CommandResult {
 	if rule := c.ruleFor(tenant, path); rule != nil {
 		row.StoredStamp, row.Versioned = c.nextStamp(e, tenant), enabled(rule)
+	}
+	if !row.DeleteMarker {
+		row.Lock = lock.New(c.lockRuleFor(tenant, path), row.Lock, c.now(e))
 	}
 	c.charge(tenant, row, nil)
 	gone := c.displaced(tenant, path, current)
@@ -129,7 +134,7 @@ func (c *Catalog) unlink(tenant, path string, row *messages.FileRow) {
 	}
 }
 
-// dropRow removes a version for good, and frees its content and quota.
+// dropRow removes a version for good, and frees its content and quota. For a row that may have a lock, use purge.
 func (c *Catalog) dropRow(tenant, path string, row *messages.FileRow) {
 	c.unlink(tenant, path, row)
 	c.releaseFile(row)
@@ -145,9 +150,9 @@ func (c *Catalog) markDeleted(e entry, tenant, path string, current *messages.Fi
 	})
 }
 
-// renew gives a row a new version and removes its place in a history.
+// renew gives a row a new version and removes its place in a history and its lock.
 func (c *Catalog) renew(row *messages.FileRow, version uint64) {
-	row.Version, row.FirstVersion, row.Versioned = version, 0, false
+	row.Version, row.FirstVersion, row.Versioned, row.Lock = version, 0, false, nil
 	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.born(), 0
 }
 
@@ -194,7 +199,7 @@ func (c *Catalog) moveVersioned(
 	return res
 }
 
-// changeVersion deletes, restores or labels one version of a file.
+// changeVersion deletes, restores, labels or locks one version of a file.
 func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messages.CommandResult {
 	tenant, path := change.GetTenant(), change.GetPath()
 	if change.GetAction() == messages.ChangeVersion_ROLL_BACK {
@@ -214,6 +219,8 @@ func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messag
 		return c.rollBack(e, tenant, []*messages.ChangeVersion_Step{{Path: path, VersionId: row.VersionID()}})
 	case change.Action == messages.ChangeVersion_SET_META:
 		return c.setMeta(change, row)
+	case change.Action == messages.ChangeVersion_SET_LOCK:
+		return c.setLock(e, change, row)
 	}
 	return badField("action")
 }
@@ -221,6 +228,9 @@ func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messag
 // deleteVersion removes a version or a delete marker for good. If that leaves an old version as the newest of its path,
 // it becomes the current file. It keeps its id and gets a new version number, so the numbers of a path never fall.
 func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.FileRow) *messages.CommandResult {
+	if refused := c.purge(e, tenant, path, row); refused != nil {
+		return refused
+	}
 	c.noteRemoval(e, tenant)
 	if c.ruleFor(tenant, path) != nil && !row.DeleteMarker {
 		missing := gapOf(path, row)
@@ -228,7 +238,6 @@ func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.File
 		c.addGaps(tenant, []*gap{missing})
 	}
 	c.noteEdit(e, tenant)
-	c.dropRow(tenant, path, row)
 	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
 		c.unlink(tenant, path, next)
 		next.FirstVersion, next.Version, next.ReplacedStamp, next.AgesFromMs = next.VersionID(), e.index, 0, c.born()

@@ -4,5 +4,5 @@
 // It owns no state. cluster/catalog stores the rules, keeps the clock and carries out the plans. It refuses rules that
 // are malformed or have no action.
 //
-// Read first: plan.go. It imports cluster/model and messages.
+// Read first: plan.go. It imports cluster/lock, cluster/model and messages.
 package lifecycle

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -85,7 +86,7 @@ func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
 	case f.Row.DeleteMarker && a.RemoveMarkers:
 		return Plan{RemoveAt: at(0)}
 	case f.Row.Old():
-		return Plan{RemoveAt: unlessNever(a.KeepSeconds)}
+		return Plan{RemoveAt: lock.RemoveAt(f.Row.Lock, unlessNever(a.KeepSeconds))}
 	}
 	p.RemoveAt = unlessNever(a.ExpireSeconds)
 	if a.Tier != 0 && a.Tier != f.Row.Tier {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"tiercel/cluster/lock"
 	"tiercel/messages"
 )
 
@@ -158,7 +159,7 @@ func Attributes(tenant string, in *messages.LinkEntry) *messages.FileAttributes 
 	row := in.Row
 	return &messages.FileAttributes{
 		Tenant: tenant, Path: in.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType,
-		Meta:      row.Meta,
+		Meta: row.Meta, Lock: lock.Portable(row.Lock),
 		SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs, LinkStamp: in.Stamp,
 	}
 }
@@ -170,6 +171,7 @@ func Portable(e *messages.LinkEntry) *messages.LinkEntry {
 		out.Row = &messages.FileRow{
 			Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType, Meta: row.Meta,
 			SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs,
+			Lock: lock.Portable(row.Lock),
 		}
 	}
 	return out

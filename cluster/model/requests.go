@@ -14,11 +14,12 @@ type PutRequest struct {
 	Tier          Tier // TierUnset: the path decides
 	ContentType   string
 	Meta          map[string]string // keys lower-case, without the X-Meta- prefix
-	MustNotExist  bool              // If-None-Match: *
-	MustExist     bool              // If-Match: *
-	Versions      []uint64          // If-Match: versions parsed from ETags; with IfMatch
-	IfMatch       bool              // an If-Match header was sent (Versions may be empty: never matches)
-	Source        string            // of a copy: the path whose content this is, which must still be at SourceVersion
+	Lock          Lock
+	MustNotExist  bool     // If-None-Match: *
+	MustExist     bool     // If-Match: *
+	Versions      []uint64 // If-Match: versions parsed from ETags; with IfMatch
+	IfMatch       bool     // an If-Match header was sent (Versions may be empty: never matches)
+	Source        string   // of a copy: the path whose content this is, which must still be at SourceVersion
 	SourceVersion uint64
 	SameContent   bool // it replaces a file by the same content in another tier, and leaves no old version
 	ByRule        bool // with SameContent: a lifecycle rule must ask for the change

@@ -63,7 +63,8 @@ func (a *app) addVerbs(root *command) {
 	}
 	group("Run", a.serverCommand(), a.initCommand(), a.devCommand())
 	group("Work with files", a.putCommand(), a.getCommand(), a.lsCommand(), a.rmCommand(), a.relocateCommand(false),
-		a.relocateCommand(true), a.versioningCommand(), a.rollbackCommand(), a.lifecycleCommand(), a.uploadsCommand())
+		a.relocateCommand(true), a.versioningCommand(), a.rollbackCommand(), a.lockCommand(),
+		a.lifecycleCommand(), a.uploadsCommand())
 	group("Watch the cluster", a.statusCommand(), a.workersCommand(), a.masterCommand(), a.jobsCommand(),
 		a.eventsCommand(), a.replicationCommand(), a.explainCommand())
 	group("Change the cluster", append(a.startCommands(), a.configCommand(), a.tierCommand(), a.quotaCommand(),

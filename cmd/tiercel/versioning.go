@@ -92,10 +92,10 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 			"No directory of the tenant %s keeps old versions; see 'tiercel versioning enable --help'.\n", list.Tenant)
 		return err
 	}
-	t := newTable(a.stdout, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE")
+	t := newTable(a.stdout, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE\tOBJECT LOCK")
 	for _, rule := range list.Rules {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, spanText(rule.KeepSeconds),
-			orDash(text(rule.CompleteSince)))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, spanText(rule.KeepSeconds),
+			orDash(text(rule.CompleteSince)), directoryLockText(rule.DirectoryLock))
 	}
 	return t.Flush()
 }
@@ -147,12 +147,13 @@ func printVersion(out io.Writer, v api.FileVersion, output string, first bool) e
 	} else if v.DeleteMarker {
 		state = "deleted"
 	}
-	_, err := fmt.Fprintf(out, row, v.Version, state, v.SizeBytes, orDash(text(v.StoredAt)), v.Path)
+	_, err := fmt.Fprintf(out, row, v.Version, state, v.SizeBytes, orDash(text(v.StoredAt)), v.Path+lockText(v.Lock))
 	return err
 }
 
 func (a *app) removeVersionCommand() *command {
-	return a.tenantVerb(&command{
+	var bypass bool
+	cmd := a.tenantVerb(&command{
 		Use:   "rm PATH VERSION",
 		Short: "Delete one version of a file for good",
 		Long: `Deletes a version for good and frees its quota. If it was the newest, the version before it
@@ -165,10 +166,16 @@ The directory can no longer be read as of a moment at which the deleted version 
 		if err != nil || model.CheckStoredPath(args[0]) != nil {
 			return usagef("give the path of a file and a number, as 'tiercel versioning ls' shows them")
 		}
-		if err := r.conn.DeleteVersion(c.Context(), args[0], version); err != nil {
+		remove := r.conn.DeleteVersion
+		if bypass {
+			remove = r.conn.DeleteGovernedVersion
+		}
+		if err := remove(c.Context(), args[0], version); err != nil {
 			return err
 		}
 		return a.printResult(r.output, api.VersionRef{Path: args[0], Version: version},
 			"deleted version %d of %s\n", version, args[0])
 	})
+	cmd.Flags().BoolVar(&bypass, "bypass-governance", false, bypassUsage)
+	return cmd
 }

@@ -14,6 +14,7 @@ type VersioningRule struct {
 	KeepSeconds uint64 `json:"keep_seconds"` // how long a replaced version is kept; 0: for ever
 	// CompleteSince is the earliest moment at which the directory can be read. It is null while suspended.
 	CompleteSince *Timestamp `json:"complete_since"`
+	DirectoryLock
 }
 
 // VersioningRules are the rules of one tenant, by prefix.
@@ -27,6 +28,7 @@ type VersioningChange struct {
 	Prefix      string  `json:"prefix"`
 	State       string  `json:"state"`
 	KeepSeconds *uint64 `json:"keep_seconds,omitempty"` // nil: as it applies to the directory now
+	DirectoryLock
 }
 
 // FileVersion is a current or old version of a file, or a delete marker. Its Version names it for as long as it is
@@ -38,6 +40,7 @@ type FileVersion struct {
 	// when it got its path, in microseconds; null: before versioning began
 	StoredAt     *Timestamp `json:"stored_at"`
 	RestoredFrom uint64     `json:"restored_from,omitempty"` // the version that a rollback restored
+	Lock
 }
 
 // VersionListing is one page of versions: by path, and for each path newest first. A page may be empty although more

@@ -57,6 +57,11 @@ var prepare = map[string]func(*contract) []string{
 	"completeUpload": (*contract).upload, "listUploads": (*contract).upload, "statBatch": (*contract).file,
 	"downloadFile": (*contract).file,
 	"listVersions": (*contract).oldVersion, "rollBack": (*contract).oldVersion,
+	"changeLock": func(w *contract) []string {
+		w.must("PUT", "/versioning", `{"prefix":"/locked/","state":"enabled","object_lock":true}`)
+		w.must("PUT", "/files/locked/2026.log", "x")
+		return nil
+	},
 	"removeLifecycle": func(w *contract) []string {
 		w.must("PUT", "/lifecycle", `{"prefix":"/cache/","evict":true}`)
 		return nil

@@ -1,0 +1,84 @@
+package catalog_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
+)
+
+func lockRule(prefix string, mode model.LockMode, seconds uint64) *messages.Command {
+	cmd := versioning(prefix, enabled)
+	cmd.GetSetVersioning().Lock = &messages.LockRule{Mode: uint32(mode), Seconds: seconds}
+	return cmd
+}
+
+func setLock(path string, id uint64, lock *messages.ObjectLock) *messages.Command {
+	cmd := changeVersion(messages.ChangeVersion_SET_LOCK, path, id)
+	cmd.GetChangeVersion().Lock, cmd.GetChangeVersion().SetRetention = lock, lock == nil || lock.LegalHold == nil
+	return cmd
+}
+
+func legalHold(on bool) *messages.ObjectLock { return &messages.ObjectLock{LegalHold: &on} }
+
+func TestLock_VersioningStaysEnabledUntilTheDirectoryIsEmpty(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(versioning("/m/scratch/", suspended))
+	r.refuses(model.CodeConflict, lockRule("/m/", 0, 0))
+	r.mustDo(versioning("/m/scratch/", off))
+	r.refuses(model.CodeInvalidArgument, lockRule("/m/", model.Governance, 0))
+	r.mustDo(lockRule("/m/", model.Governance, 60))
+	r.mustDo(versioning("/m/", enabled, 5))
+	r.mustDo(versioning("/m/sub/", enabled))
+	id := r.mustDo(r.put("/m/sub/f", 10)).Version
+	for _, cmd := range []*messages.Command{
+		versioning("/m/", suspended), versioning("/m/sub/", suspended), versioning("/m/new/", suspended),
+		versioning("/m/", off),
+	} {
+		r.refuses(model.CodeConflict, cmd)
+	}
+	r.mustDo(versioning("/m/sub/", off))
+
+	purge := dated(2000, changeVersion(messages.ChangeVersion_DELETE, "/m/sub/f", id))
+	assert.Contains(t, r.refuses(model.CodeConflict, purge).Message,
+		"governance mode until 1970-01-01T00:01:02Z (60 more seconds")
+	purge.GetChangeVersion().BypassGovernance = true
+	r.mustDo(purge)
+	r.mustDo(versioning("/m/", off))
+	put := r.put("/m/f", 10)
+	put.GetPutFile().File.Lock = legalHold(true)
+	r.refuses(model.CodeConflict, put)
+}
+
+func TestLock_NeedsClusterVersion6(t *testing.T) {
+	put := newRig(t).put("/f", 1)
+	put.GetPutFile().File.Lock = legalHold(true)
+	for _, cmd := range []*messages.Command{put, lockRule("/", 0, 0), setLock("/f", 0, nil)} {
+		_, err := upgrade.Fit(cmd, 5)
+		assert.Equal(t, model.CodeConflict, model.CodeOf(err), "%v", cmd)
+	}
+}
+
+func TestLock_ALinkCarriesLocksAndEachClusterReleasesItsOwn(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(lockRule("/m/", model.Compliance, 60))
+	b.mustDo(lockRule("/m/", 0, 0))
+	a.mustDo(a.put("/m/f", 10))
+	ship(a, b)
+	a.mustDo(setLock("/m/f", 0, legalHold(true)))
+	require.Empty(t, ship(a, b), "a change of a lock sends no content")
+	a.mustDo(setLock("/m/f", 0, legalHold(false)))
+	ship(a, b)
+	assert.Equal(t, []string{"/m/f=10"}, b.versions())
+	lock := b.c.Version("default", "/m/f", 0).Lock
+	assert.True(t, lock.GetLegalHold())
+	assert.EqualValues(t, model.Compliance, lock.Mode)
+	assert.EqualValues(t, 62_000, lock.UntilUnixMs)
+
+	b.mustDo(setLock("/m/f", 0, legalHold(false)))
+	assert.Empty(t, b.fresh(1<<40).Entries)
+}

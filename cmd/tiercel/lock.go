@@ -1,0 +1,155 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+const bypassUsage = "override a governance retention; needs the role admin"
+
+func (a *app) lockCommand() *command {
+	cmd := a.tenantVerb(&command{
+		Use:   "lock",
+		Short: "Protect versions of files against deletion",
+		Long: `Shows which directories have object lock. There, a version with a retention or a legal hold
+cannot be deleted by any client, lifecycle rule or link. Its file can still be overwritten or
+deleted: the locked version stays as an old version. 'tiercel versioning ls' shows the locks.`,
+		Example: `  tiercel lock enable /audit --mode compliance --for 365d
+  tiercel lock hold /audit/2026.log
+  tiercel lock`,
+		Args: wantArgs(0, 0, ""),
+	}, func(c *command, r *remote, _ []string) error {
+		rules, err := r.conn.Versioning(c.Context())
+		if err != nil {
+			return err
+		}
+		return a.printRules(rules, r.output)
+	})
+	cmd.AddCommand(a.enableLockCommand(), a.retainCommand(), a.holdCommand(true, &command{
+		Use:     "hold PATH",
+		Short:   "Put a legal hold on a version",
+		Long:    "A version under a legal hold cannot be deleted until 'tiercel lock release', whatever its retention is.",
+		Example: "  tiercel lock hold /audit/2026.log --version 134",
+	}), a.holdCommand(false, &command{
+		Use:     "release PATH",
+		Short:   "Release the legal hold of a version",
+		Long:    "Releases the legal hold of a version. Its retention stays.",
+		Example: "  tiercel lock release /audit/2026.log --version 134",
+	}))
+	return cmd
+}
+
+func (a *app) enableLockCommand() *command {
+	var mode, period string
+	cmd := a.tenantVerb(&command{
+		Use:   "enable PATH",
+		Short: "Enable object lock in a directory, or change its default retention",
+		Long: `Enables versioning and object lock below the directory PATH. This cannot be undone while the
+directory has files or versions. With --mode and --for, each new version gets that retention.
+Without them, new versions get none. Existing versions keep their locks.`,
+		Example: "  tiercel lock enable /audit --mode governance --for 30d",
+		Args:    wantArgs(1, 1, "one PATH"),
+	}, func(c *command, r *remote, args []string) error {
+		span, ok := parseSpan(period)
+		switch {
+		case !strings.HasPrefix(args[0], "/"):
+			return usagef("%q is not a directory: it must start with /", args[0])
+		case mode+period != "" && (!retains(mode) || !ok || span < time.Second):
+			return usagef("a default retention needs --mode governance or compliance, and --for, such as 12h or 30d")
+		}
+		rules, err := r.conn.SetVersioning(c.Context(), api.VersioningChange{
+			Prefix: strings.TrimSuffix(args[0], "/") + "/", State: api.VersioningEnabled,
+			DirectoryLock: api.DirectoryLock{
+				ObjectLock: true, DefaultRetentionMode: mode, DefaultRetentionSeconds: uint64(span.Seconds()),
+			},
+		})
+		if err != nil {
+			return err
+		}
+		return a.printRules(rules, r.output)
+	})
+	cmd.Flags().StringVar(&mode, "mode", "", "`MODE` of the default retention: governance or compliance")
+	cmd.Flags().StringVar(&period, "for", "", "`TIME` for which each new version is retained: 12h, 30d")
+	return cmd
+}
+
+func retains(mode string) bool {
+	return mode == api.RetentionGovernance || mode == api.RetentionCompliance
+}
+
+func (a *app) retainCommand() *command {
+	var change api.LockChange
+	var until string
+	var bypass bool
+	cmd := a.tenantVerb(&command{
+		Use:   "retain PATH",
+		Short: "Set or extend the retention of a version",
+		Long: `A retention can always be extended. An admin can shorten a governance retention, change its mode,
+or remove it (--mode none), with --bypass-governance. Nobody can do that to a compliance retention.`,
+		Example: `  tiercel lock retain /audit/2026.log --mode governance --until 90d
+  tiercel lock retain /audit/2026.log --version 134 --mode compliance --until 2040-01-01T00:00:00Z`,
+		Args: wantArgs(1, 1, "one PATH"),
+	}, func(c *command, r *remote, args []string) error {
+		date, err := time.Parse(time.RFC3339, until)
+		if span, ok := parseSpan(until); ok {
+			date, err = time.Now().Add(span), nil
+		}
+		switch {
+		case retains(change.RetentionMode) && err == nil:
+			change.RetainUntil = new(api.Timestamp(date.UTC().Format("2006-01-02T15:04:05.000Z")))
+		case change.RetentionMode != api.RetentionNone || until != "":
+			return usagef("give --mode governance or compliance with --until, such as 30d or 2040-01-01T00:00:00Z; " +
+				"or --mode none")
+		}
+		return a.changeLock(c, r, args[0], change, bypass)
+	})
+	cmd.Flags().StringVar(&change.RetentionMode, "mode", "", "`MODE`: governance, compliance or none")
+	cmd.Flags().StringVar(&until, "until", "", "`WHEN` the retention ends: a time in RFC 3339, or from now, such as 30d")
+	cmd.Flags().Uint64Var(&change.Version, "version", 0, "version `N` (default: the current one)")
+	cmd.Flags().BoolVar(&bypass, "bypass-governance", false, bypassUsage)
+	return cmd
+}
+
+func (a *app) holdCommand(hold bool, cmd *command) *command {
+	change := api.LockChange{LegalHold: &hold}
+	cmd.Args = wantArgs(1, 1, "one PATH")
+	cmd.Flags().Uint64Var(&change.Version, "version", 0, "version `N` (default: the current one)")
+	return a.tenantVerb(cmd, func(c *command, r *remote, args []string) error {
+		return a.changeLock(c, r, args[0], change, false)
+	})
+}
+
+func (a *app) changeLock(c *command, r *remote, path string, change api.LockChange, bypass bool) error {
+	if change.Path = path; model.CheckStoredPath(path) != nil {
+		return usagef("%q is not the path of a file", path)
+	}
+	if err := r.conn.SetLock(c.Context(), change, bypass); err != nil {
+		return err
+	}
+	return a.printResult(r.output, change, "changed the lock of %s\n", path)
+}
+
+// lockText returns what follows the path of a version in a listing.
+func lockText(lock api.Lock) (out string) {
+	if lock.RetainUntil != nil {
+		out = fmt.Sprintf("  (%s until %s)", lock.RetentionMode, *lock.RetainUntil)
+	}
+	if lock.LegalHold {
+		out += "  (legal hold)"
+	}
+	return out
+}
+
+func directoryLockText(lock api.DirectoryLock) string {
+	switch {
+	case lock.DefaultRetentionMode != "":
+		return lock.DefaultRetentionMode + " for " + spanText(lock.DefaultRetentionSeconds)
+	case lock.ObjectLock:
+		return "enabled"
+	}
+	return "-"
+}

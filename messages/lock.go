@@ -1,0 +1,26 @@
+package messages
+
+import (
+	"time"
+
+	"tiercel/cluster/model"
+)
+
+// LockOf returns the form of a requested lock in a command, or nil if nothing is requested.
+func LockOf(l model.Lock) *ObjectLock {
+	switch {
+	case l.Mode != model.NoRetention:
+		return &ObjectLock{
+			Mode: uint32(l.Mode), UntilUnixMs: l.Until.Add(time.Millisecond - 1).UnixMilli(),
+			PeriodMs: uint64(max(0, l.Period.Milliseconds())), LegalHold: l.LegalHold,
+		}
+	case l.LegalHold != nil:
+		return &ObjectLock{LegalHold: l.LegalHold}
+	}
+	return nil
+}
+
+// Retention returns the mode and the date of a lock, which may be nil. The date may have passed.
+func (x *ObjectLock) Retention() (model.LockMode, time.Time) {
+	return model.LockMode(x.GetMode()), time.UnixMilli(x.GetUntilUnixMs()).UTC()
+}
