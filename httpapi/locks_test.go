@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// The fake has no versions, so 404 means that a request has reached the catalog. The drill TestObjectLock does the rest.
+// The fake has no versions, so 404 means that a request has reached the catalog.
 
 func TestLock_OnlyAnAdminBypassesGovernanceAndIsAudited(t *testing.T) {
 	audited := make(chan Action, 10)
@@ -16,8 +16,9 @@ func TestLock_OnlyAnAdminBypassesGovernanceAndIsAudited(t *testing.T) {
 		"DELETE": fileURL + "/a?version=1&bypass_governance=true", "PUT": storageURL + "/lock?bypass_governance=true",
 	} {
 		const body = `{"path":"/a","retention_mode":"none"}`
-		wantError(t, w.do(method, url, strings.NewReader(body), "Authorization: Bearer acme-rw"), 403, "permission_denied")
-		wantError(t, w.do(method, url, strings.NewReader(body), "Authorization: Bearer acme-admin"), 404, "not_found")
+		const as = "Authorization: Bearer acme-"
+		wantError(t, w.do(method, url, strings.NewReader(body), as+"rw"), 403, "permission_denied")
+		wantError(t, w.do(method, url, strings.NewReader(body), as+"admin"), 404, "not_found")
 		if assert.Len(t, audited, 1) {
 			assert.Contains(t, (<-audited).Subject, "bypass_governance=true")
 		}
@@ -31,7 +32,8 @@ func TestLock_AnUnclearRequestChangesNothing(t *testing.T) {
 		`"retention_mode":"compliance","retain_until":"2001-01-01T00:00:00Z"`,
 		`"legal_hold":true,"retain_until":"2999-01-01T00:00:00Z"`,
 	} {
-		wantError(t, w.do("PUT", storageURL+"/lock", strings.NewReader(`{"path":"/a",`+fields+`}`)), 400, "invalid_argument")
+		body := strings.NewReader(`{"path":"/a",` + fields + `}`)
+		wantError(t, w.do("PUT", storageURL+"/lock", body), 400, "invalid_argument")
 	}
 	for _, fields := range []string{
 		`"object_lock":false`, `"object_lock":true,"default_retention_seconds":5`,

@@ -39,7 +39,7 @@ type declaration struct {
 // refused. With "?*" the handler reads the query itself.
 func storageRoutes() []declaration {
 	json := (*call).expectJSON
-	return []declaration{
+	return append([]declaration{
 		{"GET", "/files?prefix&delimiter&limit&cursor", needRead, (*call).listFiles, nil},
 		{"PUT", "/files/{path:*}?*", needWrite, (*call).putFile, (*call).expectPut},
 		{"GET", "/files/{path:*}?*", needRead, (*call).getFile, nil},
@@ -66,6 +66,13 @@ func storageRoutes() []declaration {
 		{"POST", "/batch/stat?*", needRead, (*call).statFiles, nil},
 		{"POST", "/batch?*", needWrite, (*call).postBatch, (*call).expectBatch},
 		{"POST", "/batch/read?*", needRead, (*call).readFiles, nil}, // POST for its list of paths; it changes nothing
+	}, clusterRoutes()...)
+}
+
+// clusterRoutes lists the routes below basePath that are not about files.
+func clusterRoutes() []declaration {
+	json := (*call).expectJSON
+	return []declaration{
 		{"GET", "/cluster/status", needWatch, (*call).clusterStatus, nil},
 		{"GET", "/cluster/events?after&limit", needWatch, (*call).listEvents, nil},
 		{"GET", "/cluster/history?range", needWatch, (*call).showHistory, nil},

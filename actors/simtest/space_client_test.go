@@ -19,6 +19,7 @@ type fileRequest struct {
 	tier  model.Tier // in which it writes content; 0: it writes none, or may not have to
 	// missingFrom is the earliest time at which the request may find that a rule has removed what it needs.
 	missingFrom time.Duration
+	lockedUntil time.Duration // it must not succeed before then
 	send        func(*siteNode) (*messages.CommandResult, error)
 }
 
@@ -33,7 +34,9 @@ func (w *spaceWorld) submit(r *fileRequest, then func(error)) {
 		refused := true
 		switch code := model.CodeOf(err); {
 		case err == nil:
-			w.a.count(r.name)
+			if w.a.count(r.name); w.now() < r.lockedUntil {
+				w.a.violate("a locked version is gone: the %s of %s has succeeded", r.name, r.files[0].path)
+			}
 			if r.adds {
 				v := &r.next[0][len(r.next[0])-1]
 				v.id, v.tier = result.Version, model.Tier(result.Tier)
@@ -41,6 +44,9 @@ func (w *spaceWorld) submit(r *fileRequest, then func(error)) {
 		case code == model.CodeClusterFull:
 			w.rejected(r.tier, began, err)
 		case code == model.CodeNotFound || code == model.CodeConflict:
+			if code == model.CodeConflict && r.lockedUntil != 0 {
+				w.a.count("locked version kept")
+			}
 			if w.now() < r.missingFrom {
 				w.a.violate("the %s of %s was refused: %v", r.name, r.files[0].path, err)
 			}
@@ -211,11 +217,15 @@ func (w *spaceWorld) rollBack(path string, i int) *fileRequest {
 // purge permanently deletes the oldest version of a file. The file must have another version.
 func (w *spaceWorld) purge(path string) *fileRequest {
 	f := w.model.file(path)
-	return &fileRequest{
+	r := &fileRequest{
 		name: "delete of a version", files: []*modelFile{f}, next: []lineage{f.versions[1:]},
 		missingFrom: f.dir.keptUntil(&f.versions[0]),
 		send:        changingVersion(path, f.versions[0].id, messages.ChangeVersion_DELETE),
 	}
+	if f.dir.retain != 0 { // failovers and wrong clocks may prolong a retention
+		r.missingFrom, r.lockedUntil = 0, f.versions[0].born+f.dir.retain-clockGrain
+	}
+	return r
 }
 
 func changingVersion(

@@ -20,6 +20,7 @@ type directory struct {
 	tier      model.Tier // the default of its paths
 	versioned bool
 	keep      time.Duration // of old versions
+	retain    time.Duration // default retention, in compliance mode
 	expire    time.Duration
 	moveTo    model.Tier
 	moveAfter time.Duration
@@ -30,9 +31,13 @@ func (d *directory) setVersioning(n *siteNode) error {
 	if !d.versioned {
 		return nil
 	}
+	var lock *messages.LockRule
+	if d.retain != 0 {
+		lock = &messages.LockRule{Mode: uint32(model.Compliance), Seconds: wholeSeconds(d.retain)}
+	}
 	return n.edge.SetVersioning(n.ctx, &messages.SetVersioning{
 		Tenant: clientTenant, Prefix: d.prefix, State: messages.VersioningState_VERSIONING_ENABLED,
-		SetKeep: true, KeepSeconds: wholeSeconds(d.keep),
+		SetKeep: true, KeepSeconds: wholeSeconds(d.keep), Lock: lock,
 	})
 }
 
@@ -148,7 +153,7 @@ func (d *directory) currentUntil(v *modelVersion) time.Duration {
 // keptUntil returns the earliest time at which a rule may remove a version.
 func (d *directory) keptUntil(v *modelVersion) time.Duration {
 	if d.versioned {
-		return d.currentUntil(v) + orForever(d.keep) - clockGrain
+		return max(d.currentUntil(v)+orForever(d.keep), v.born+d.retain) - clockGrain
 	}
 	return d.currentUntil(v)
 }

@@ -24,7 +24,7 @@ type combination struct {
 	spaceParams
 	rollbacks, moves, copies, multipart bool
 	slowReaders, backups, restore       bool
-	faults, powerLoss                   bool
+	faults, powerLoss, wrongClocks      bool
 	filler                              *directory // whose files fill the disks; nil: the disks are large
 }
 
@@ -104,6 +104,12 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 	s.startClients()
 	if on.faults {
 		s.startFaults()
+	}
+	if on.wrongClocks {
+		s.repeat(6*time.Second, func(then func(error)) {
+			s.a.masterOrAny().node.SetWallClock(s.a.duration(-5*time.Second, time.Minute))
+			then(nil)
+		})
 	}
 	if on.upgrade {
 		s.upgradeNodes()

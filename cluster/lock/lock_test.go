@@ -28,6 +28,7 @@ func TestRetained_EndsOnlyWhenBothClocksHavePassed(t *testing.T) {
 
 func TestForbids_OnlyABypassWeakensARetentionAndOnlyInGovernanceMode(t *testing.T) {
 	governance, compliance := retention(model.Governance, 100), retention(model.Compliance, 100)
+	const never = model.ReasonCompliance
 	for name, c := range map[string]struct {
 		from, to        *messages.ObjectLock
 		plain, bypassed string
@@ -39,9 +40,9 @@ func TestForbids_OnlyABypassWeakensARetentionAndOnlyInGovernanceMode(t *testing.
 		"remove governance":   {governance, nil, model.ReasonGovernance, ""},
 		"governance to other": {governance, compliance, model.ReasonGovernance, ""},
 		"extend compliance":   {compliance, retention(model.Compliance, 101), "", ""},
-		"shorten compliance":  {compliance, retention(model.Compliance, 99), model.ReasonCompliance, model.ReasonCompliance},
-		"remove compliance":   {compliance, nil, model.ReasonCompliance, model.ReasonCompliance},
-		"compliance to other": {compliance, retention(model.Governance, 200), model.ReasonCompliance, model.ReasonCompliance},
+		"shorten compliance":  {compliance, retention(model.Compliance, 99), never, never},
+		"remove compliance":   {compliance, nil, never, never},
+		"compliance to other": {compliance, retention(model.Governance, 200), never, never},
 	} {
 		assert.Equal(t, c.plain, Forbids(c.from, c.to, Now{UnixMs: 10}, false), name)
 		assert.Equal(t, c.bypassed, Forbids(c.from, c.to, Now{UnixMs: 10}, true), name)
@@ -58,7 +59,8 @@ func TestMerge_ALinkOnlyAddsProtection(t *testing.T) {
 		{retention(model.Compliance, 100), retention(model.Governance, 200), retention(model.Compliance, 100)},
 		{retention(model.Compliance, 5), retention(model.Governance, 200), retention(model.Governance, 200)},
 	} {
-		assert.Equal(t, c.want.String(), Portable(Merge(c.local, c.incoming, now)).String(), "%v, %v", c.local, c.incoming)
+		got := Portable(Merge(c.local, c.incoming, now))
+		assert.Equal(t, c.want.String(), got.String(), "%v, %v", c.local, c.incoming)
 	}
 	on, off := &messages.ObjectLock{LegalHold: new(true)}, &messages.ObjectLock{LegalHold: new(false)}
 	assert.True(t, Merge(off, on, now).GetLegalHold())

@@ -32,7 +32,7 @@ deleted: the locked version stays as an old version. 'tiercel versioning ls' sho
 	cmd.AddCommand(a.enableLockCommand(), a.retainCommand(), a.holdCommand(true, &command{
 		Use:     "hold PATH",
 		Short:   "Put a legal hold on a version",
-		Long:    "A version under a legal hold cannot be deleted until 'tiercel lock release', whatever its retention is.",
+		Long:    "A version under a legal hold cannot be deleted until 'tiercel lock release'.",
 		Example: "  tiercel lock hold /audit/2026.log --version 134",
 	}), a.holdCommand(false, &command{
 		Use:     "release PATH",
@@ -108,7 +108,7 @@ or remove it (--mode none), with --bypass-governance. Nobody can do that to a co
 		return a.changeLock(c, r, args[0], change, bypass)
 	})
 	cmd.Flags().StringVar(&change.RetentionMode, "mode", "", "`MODE`: governance, compliance or none")
-	cmd.Flags().StringVar(&until, "until", "", "`WHEN` the retention ends: a time in RFC 3339, or from now, such as 30d")
+	cmd.Flags().StringVar(&until, "until", "", "`WHEN` the retention ends: a time in RFC 3339, or 30d from now")
 	cmd.Flags().Uint64Var(&change.Version, "version", 0, "version `N` (default: the current one)")
 	cmd.Flags().BoolVar(&bypass, "bypass-governance", false, bypassUsage)
 	return cmd
