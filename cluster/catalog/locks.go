@@ -25,7 +25,7 @@ func (c *Catalog) now(e entry) lock.Now {
 	return lock.Now{UnixMs: e.cmd.ProposedUnixMs, RunningMs: c.expiry.RunningMs}
 }
 
-// purge removes a version from its history for good, unless its lock protects it.
+// purge removes a version from its history permanently, unless its lock protects it.
 func (c *Catalog) purge(e entry, tenant, path string, row *messages.FileRow) (refused *messages.CommandResult) {
 	if why := lock.Protects(row.Lock, c.now(e), e.cmd.GetChangeVersion().GetBypassGovernance()); why != "" {
 		return c.refuseLocked(e, why, row)
