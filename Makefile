@@ -248,13 +248,11 @@ s3-clients:
 	-cd .ci/s3 && npm ci --silent --no-audit --no-fund --ignore-scripts
 	@.ci/s3/have aws boto3 javascript minio-go rclone restic s3cmd s3fs || true
 
-# The S3 test suites of versitygw and minio-go, judged against .ci/s3/expected-*.txt. Many tests of minio-go
-# create their bucket with object lock and never use it; they get a bucket without.
+# The S3 test suites of versitygw and minio-go, judged against .ci/s3/expected-*.txt.
 s3-conformance:
 	go -C .ci/s3 build -o ../../bin/s3-versity ./versity
-	mkdir -p bin/.minio && sed 's/ObjectLocking: true/ObjectLocking: false/' \
-		"$$(go -C .ci/s3 list -f '{{.Dir}}' github.com/minio/minio-go/v7)/functional_tests.go" >bin/.minio/main.go
-	go -C .ci/s3 build -o ../../bin/s3-minio-functional ../../bin/.minio/main.go && rm -r bin/.minio
+	go -C .ci/s3 build -o ../../bin/s3-minio-functional \
+		"$$(go -C .ci/s3 list -f '{{.Dir}}' github.com/minio/minio-go/v7)/functional_tests.go"
 	go test -count=1 -timeout 60m -tags conformance -run TestConformance -v $(DRILLS)
 
 # Packages and container images, in bin/dist. ARCH is amd64, arm64 or both.

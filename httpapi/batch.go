@@ -59,8 +59,8 @@ func (c *call) postBatch() error {
 	ctx, cancel := c.context(c.putTime(req.size))
 	defer cancel()
 	b, part := c.openBody(req.size), credit.For(req.size)
-	a := &batchAnswer{id: append([]byte(nil), c.id...), spool: c.s.newSpool(part), onlyFailures: req.onlyFailures}
-	in := &batchBody{body: b, batch: req, answer: a, memory: share{of: &c.s.batches, part: part}}
+	a := &batchAnswer{id: append([]byte(nil), c.id...), spool: c.newSpool(part), onlyFailures: req.onlyFailures}
+	in := &batchBody{body: b, batch: req, answer: a, memory: c.share(part)}
 	defer in.memory.close()
 	if err = in.open(); err == nil {
 		err = c.s.gw.PutBatch(ctx, &model.BatchRequest{Tenant: req.tenant, Size: req.size, Next: in.next}, a.add)
@@ -274,7 +274,7 @@ func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err 
 func (c *call) answerBatch(a *batchAnswer, err error) {
 	status := fasthttp.StatusOK
 	text := a.text[:0]
-	if a.text == nil {
+	if a.spool.empty() {
 		text = append(text, `{"items":[`...)
 	}
 	text = append(text, `],"stored":`...)
@@ -331,7 +331,6 @@ func (h *heldAnswer) Close() error {
 	}
 	h.spool.close()
 	h.route.metrics.observe(h.status, time.Since(h.start))
-	h.s.inFlight.Add(-1)
 	return nil
 }
 

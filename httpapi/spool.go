@@ -35,10 +35,9 @@ type spool struct {
 	lost    error // why the file is of no use; what it held is lost
 }
 
-func (s *Server) newSpool(part credit.Part) *spool {
-	sp := &spool{
-		dir: s.cfg.SpoolDir, memory: share{of: &s.batches, part: part}, disk: share{of: &s.spooled, part: part},
-	}
+func (c *call) newSpool(part credit.Part) *spool {
+	sp := &spool{dir: c.s.cfg.SpoolDir, memory: c.share(part), disk: c.share(part)}
+	sp.disk.of = &c.s.spooled
 	sp.start.memory = &sp.memory
 	return sp
 }
@@ -121,6 +120,9 @@ func (s *spool) finish() error {
 	}
 	return s.lost
 }
+
+// empty reports whether nothing was added, or all of it is lost. Call finish first.
+func (s *spool) empty() bool { return len(s.start.data) == 0 && s.decoder == nil }
 
 // reader returns the spooled answer followed by end. Call settle first.
 func (s *spool) reader(end []byte) (r io.Reader, size int64) {

@@ -3,6 +3,7 @@ package serve
 import (
 	"errors"
 	"net"
+	"slices"
 	"syscall"
 	"time"
 
@@ -39,17 +40,16 @@ func (s *serving) s3Ready() string {
 	return " s3=" + s.s3.Addr().String()
 }
 
-// openKeys is the one key of a node without --auth-tokens.
+// openKeys has the keys of a node without --auth-tokens.
 type openKeys struct{}
 
-// Key returns the secret key of DefaultKey.
+// Key returns the secret key of one of access.DefaultKeys.
 func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error) {
-	if given != access.DefaultKey {
+	if !slices.Contains(access.DefaultKeys, given) {
 		return "", nil, model.Errorf(model.CodeUnauthenticated, "authenticate",
-			"without --auth-tokens there is one key: access key %s, secret key %s", access.DefaultKey,
-			access.DefaultKey)
+			"without --auth-tokens the access key and the secret key are both %s", access.DefaultKeys[0])
 	}
-	return access.DefaultKey, &model.Anonymous, nil
+	return given, &model.Anonymous, nil
 }
 
 func (s *serving) serveS3() error {
@@ -57,13 +57,9 @@ func (s *serving) serveS3() error {
 	if s.secrets.tokens != nil {
 		keys = s.secrets.tokens
 	}
-	handler, err := s3.New(s3.Config{
-		Store: s.s3Store(), Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
-	})
-	if err != nil {
-		return err
-	}
-	return s.http.ServeProtocol(s.s3, "s3", handler, s3.Refuse)
+	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
+		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
+	}))
 }
 
 // refusedS3 counts and audits a request that failed authentication or authorization.
