@@ -19,6 +19,7 @@ type rowStore struct {
 	rows          map[string]*messages.FileRow
 	rules         []*messages.LifecycleRule // of all tenants
 	writes, lists uint64
+	change        *messages.ChangeVersion // the last one
 	beforePut     func(*model.PutRequest) error
 	open          int    // readers of content that have not been closed
 	afterList     func() // called once, between the next list and its reply
@@ -105,6 +106,7 @@ func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListRe
 func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (*messages.CommandResult, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.change = m
 	if s.writes++; m.Action == messages.ChangeVersion_SET_META {
 		s.rows[m.Tenant+m.Path].Meta[m.MetaName] = m.MetaValue
 	}
