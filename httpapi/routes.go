@@ -40,12 +40,12 @@ type declaration struct {
 // refused. With "?*" the handler reads the query itself.
 func storageRoutes() []declaration {
 	json := (*call).expectJSON
-	return []declaration{
+	return append([]declaration{
 		{"GET", "/files?prefix&delimiter&limit&cursor", needRead, (*call).listFiles, nil},
 		{"PUT", "/files/{path:*}?*", needWrite, (*call).putFile, (*call).expectPut},
 		{"GET", "/files/{path:*}?*", needRead, (*call).getFile, nil},
 		{"HEAD", "/files/{path:*}?*", needRead, (*call).getFile, nil},
-		{"DELETE", "/files/{path:*}?version", needWrite, (*call).deleteFile, nil},
+		{"DELETE", "/files/{path:*}?version&bypass_governance", needWrite, (*call).deleteFile, nil},
 		{"POST", "/move", needWrite, (*call).moveFile, json},
 		{"POST", "/download?path&version", needForm, (*call).download, nil}, // POST for its form; it changes nothing
 		{"POST", "/copy", needWrite, (*call).copyFile, json},
@@ -54,6 +54,7 @@ func storageRoutes() []declaration {
 		{"POST", "/rollback", needWrite, (*call).rollBack, json},
 		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
 		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
+		{"PUT", "/lock?bypass_governance", needWrite, (*call).changeLock, json},
 		{"GET", "/lifecycle?prefix", needRead, (*call).listLifecycle, nil},
 		{"PUT", "/lifecycle?dry_run", needWrite, (*call).setLifecycle, json},
 		{"DELETE", "/lifecycle?prefix&dry_run", needWrite, (*call).removeLifecycle, json},
@@ -66,6 +67,13 @@ func storageRoutes() []declaration {
 		{"POST", "/batch/stat?*", needRead, (*call).statFiles, nil},
 		{"POST", "/batch?*", needWrite, (*call).postBatch, (*call).expectBatch},
 		{"POST", "/batch/read?*", needRead, (*call).readFiles, nil}, // POST for its list of paths; it changes nothing
+	}, clusterRoutes()...)
+}
+
+// clusterRoutes lists the routes below basePath that are not about files.
+func clusterRoutes() []declaration {
+	json := (*call).expectJSON
+	return []declaration{
 		{"GET", "/cluster/status", needWatch, (*call).clusterStatus, nil},
 		{"GET", "/cluster/events?after&limit", needWatch, (*call).listEvents, nil},
 		{"GET", "/cluster/history?range", needWatch, (*call).showHistory, nil},

@@ -105,6 +105,9 @@ func (r *request) authorizeImplied() (err error) {
 		if err == nil && r.field(fieldACL) == publicRead {
 			err = r.may(putObjectACL, "", r.object, model.RoleReadWrite)
 		}
+		if err == nil {
+			err = r.authorizeLock()
+		}
 	default:
 		if r.op.action == getAttributes {
 			_, err = r.applyPolicy(getObject, getVersion, r.object)

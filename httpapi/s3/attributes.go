@@ -44,6 +44,7 @@ type attributes struct {
 	tier        model.Tier // unset: the path decides
 	contentType string
 	meta        model.Meta
+	lock        model.Lock
 }
 
 // attributes reads and validates the attributes of a new object, from headers or from the fields of a form.
@@ -78,7 +79,7 @@ func (r *request) attributes() (a *attributes, err error) {
 // request returns a write of an empty file with these attributes.
 func (a *attributes) request() (*model.PutRequest, error) {
 	meta, err := a.meta.Encode()
-	return &model.PutRequest{Path: a.path, Tier: a.tier, ContentType: a.contentType, Meta: meta}, err
+	return &model.PutRequest{Path: a.path, Tier: a.tier, ContentType: a.contentType, Meta: meta, Lock: a.lock}, err
 }
 
 func (r *request) addRedirect(a *attributes) error {

@@ -97,8 +97,6 @@ func (r *request) createBucket() error {
 	case !locationName.MatchString(in.LocationConstraint):
 		return s3err.New(http.StatusBadRequest, "InvalidLocationConstraint",
 			"The specified location-constraint is not valid").With("LocationConstraint", in.LocationConstraint)
-	case strings.EqualFold(r.field("x-amz-bucket-object-lock-enabled"), "true"):
-		return s3err.Unsupported("objects cannot be locked here")
 	}
 	all, err := checkTags(in.Tags, maxBucketTags)
 	if err != nil {
@@ -116,6 +114,9 @@ func (r *request) createBucket() error {
 		return s3err.New(http.StatusConflict, "BucketAlreadyOwnedByYou",
 			"Your previous request to create the named bucket succeeded and you already own it.").
 			With("BucketName", r.bucket)
+	}
+	if err == nil {
+		err = r.lockNewBucket()
 	}
 	if err == nil {
 		r.setHeader("Location", "/"+r.bucket)

@@ -146,7 +146,7 @@ func (c *completion) complete() (*messages.FileRow, error) {
 func (c *completion) assemble(upload *messages.FileRow, chosen []*messages.FileRow) (*messages.ComposeFile, error) {
 	file := &messages.FileAttributes{
 		Tenant: c.Tenant, Path: c.target, ContentType: upload.ContentType, Tier: tierIn(upload, metaTier),
-		TierAsked: tierIn(upload, metaRequested),
+		TierAsked: tierIn(upload, metaRequested), Lock: deferredLock(upload),
 	}
 	m := &messages.ComposeFile{File: file, Directory: model.PartsDir + c.uploadID()}
 	for i, row := range chosen {

@@ -108,7 +108,7 @@ func (c *copying) copy() (*messages.FileRow, error) {
 		case req.MustNotExist || req.IfMatch: // only an ordinary copy checks conditions when it is applied
 		case !row.Old():
 			return c.change(row, req)
-		case same && a.meta.System[metaACL] == metaACL.In(row.Meta):
+		case same && a.meta.System[metaACL] == metaACL.In(row.Meta) && a.lock == model.Lock{}:
 			// While versioning is suspended a restore is rejected, and S3 wants an ordinary copy.
 			if restored, err := c.restore(row); model.CodeOf(err) != model.CodeConflict {
 				return restored, err
@@ -167,7 +167,7 @@ func (c *copying) change(row *messages.FileRow, req *model.PutRequest) (*message
 		Parts:     []*messages.ComposePart{{Name: path.Base(req.Path), Version: row.Version}},
 		File: &messages.FileAttributes{
 			Tenant: c.Tenant, Path: req.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: req.ContentType,
-			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
+			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, Lock: messages.LockOf(req.Lock),
 		},
 	})
 }

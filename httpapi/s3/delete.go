@@ -21,6 +21,7 @@ const (
 type deletion struct {
 	Key, VersionId               string
 	ETag, Size, LastModifiedTime string
+	bypass                       bool // of a governance retention
 }
 
 // deleted is the outcome of a deletion. It names the delete marker that was added or removed.
@@ -34,7 +35,7 @@ type deleted struct {
 func (r *request) deleteObject() error {
 	gone, err := r.remove(deletion{
 		r.key, r.version, r.field("if-match"), r.field("x-amz-if-match-size"),
-		r.field("x-amz-if-match-last-modified-time"),
+		r.field("x-amz-if-match-last-modified-time"), r.bypasses(r.object),
 	})
 	if err != nil {
 		return err
@@ -87,7 +88,7 @@ func (r *request) removeAt(path string, d deletion) (*messages.CommandResult, er
 		return r.Store.Delete(r.ctx, r.Tenant, path, cond)
 	}
 	return r.Store.ChangeVersion(r.ctx, &messages.ChangeVersion{
-		Tenant: r.Tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE,
+		Tenant: r.Tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE, BypassGovernance: d.bypass,
 	})
 }
 
@@ -114,6 +115,7 @@ func (r *request) deleteObjects() error {
 	for i, d := range in.Object {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
 		if errs[i] = r.may(r.op.action, r.op.versionAction, o, model.RoleReadWrite); errs[i] == nil {
+			d.bypass = r.bypasses(o)
 			deletes.Go(func() error {
 				gone[i], errs[i] = r.remove(d)
 				return nil

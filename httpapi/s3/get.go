@@ -134,6 +134,7 @@ func (r *request) describe(row *messages.FileRow) {
 		head.Set(userPrefix+name, value)
 	}
 	r.setHeader(headerVersion, cmp.Or(versionHeader(row), r.version))
+	r.describeLock(row)
 	r.setHeader(fieldRedirect, meta.System[metaRedirect])
 	if all := meta.System[metaTags]; all != "" {
 		head.Set("x-amz-tagging-count", strconv.Itoa(len(storedTags(all))))

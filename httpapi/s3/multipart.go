@@ -27,7 +27,9 @@ const (
 	metaFull      model.SystemKey = model.MetaHidden + "full" // the object's checksum is not a composite one
 )
 
-var uploadKeys = []model.SystemKey{metaBucket, metaKey, metaTier, metaRequested, metaAlgorithm, metaFull}
+var uploadKeys = []model.SystemKey{
+	metaBucket, metaKey, metaTier, metaRequested, metaAlgorithm, metaFull, metaLockMode, metaLockUntil, metaLegalHold,
+}
 
 const (
 	maxParts      = model.MaxComposeParts
@@ -124,6 +126,7 @@ func (r *request) createUpload() error {
 	a.meta.Set(metaKey, r.key)
 	a.meta.Set(metaTier, strconv.Itoa(int(tier)))
 	a.meta.Set(metaRequested, strconv.Itoa(int(a.tier)))
+	r.deferLock(a)
 	a.path, a.tier = model.UploadsDir+id, model.TierUnset
 	req, err := a.request()
 	if err != nil {

@@ -114,6 +114,8 @@ func bucketOperations() []operation {
 			r.putVersioning},
 		{"GetObjectLockConfiguration", "GET bucket?object-lock", "GetBucketObjectLockConfiguration", "", standard,
 			bodyNone, r.getLockConfiguration},
+		{"PutObjectLockConfiguration", "PUT bucket?object-lock", "PutBucketObjectLockConfiguration", "", signed,
+			document, r.putLockConfiguration},
 	}
 }
 
@@ -135,6 +137,10 @@ func objectOperations() []operation {
 			r.putObjectTags},
 		{"DeleteObjectTagging", "DELETE object?tagging", "DeleteObjectTagging", "DeleteObjectVersionTagging", standard,
 			bodyNone, r.deleteObjectTags},
+		{"GetObjectRetention", "GET object?retention", getRetention, getRetention, standard, bodyNone, r.getRetention},
+		{"PutObjectRetention", "PUT object?retention", putRetention, putRetention, standard, document, r.putRetention},
+		{"GetObjectLegalHold", "GET object?legal-hold", getLegalHold, getLegalHold, standard, bodyNone, r.getLegalHold},
+		{"PutObjectLegalHold", "PUT object?legal-hold", putLegalHold, putLegalHold, standard, document, r.putLegalHold},
 
 		{"CreateMultipartUpload", "POST object?uploads", putObject, "", startsUpload, bodyNone, r.createUpload},
 		{"UploadPart", "PUT object?uploadId", putObject, "", standard, bodyContent, r.uploadPart},

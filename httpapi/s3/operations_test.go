@@ -128,7 +128,7 @@ func TestEveryOperation_IsAllowedOnlyByItsOwnAction(t *testing.T) {
 		s.setPolicy(everywhere("Allow", "*", others...))
 		assert.True(s.t, s.isDenied(op, key, "", ""), "all other actions are allowed")
 		s.setPolicy(everywhere("Allow", "*", "s3:"+op.action))
-		if op.versionAction != "" {
+		if op.versionAction != "" && op.versionAction != op.action {
 			assert.True(s.t, s.isDenied(op, key, "null", ""), "only the current version is allowed")
 		}
 		assert.False(s.t, s.isDenied(op, key, "", ""))
@@ -175,7 +175,10 @@ func TestOperations_HaveTheActionsThatS3Documents(t *testing.T) {
 			want = op.name
 		}
 		assert.Equal(t, want, op.action, op.name)
-		assert.Contains(t, []string{"", strings.Replace(want, "Object", "ObjectVersion", 1)}, op.versionAction, op.name)
+		if !strings.HasSuffix(want, "Retention") && !strings.HasSuffix(want, "LegalHold") {
+			want = strings.Replace(want, "Object", "ObjectVersion", 1)
+		}
+		assert.Contains(t, []string{"", want}, op.versionAction, op.name)
 	}
 }
 

@@ -147,7 +147,7 @@ func (r *request) finish(err error) {
 
 // report logs an internal error, audits a denial of access to an object, and returns the error in S3's form.
 func (r *request) report(o *object, err error) *s3err.Error {
-	e := s3err.From(err)
+	e := s3err.From(lockError(err))
 	switch e.Code {
 	case s3err.InternalError.Code:
 		if r.ctx.Err() == nil {

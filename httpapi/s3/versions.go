@@ -19,13 +19,22 @@ func (r *request) versioningRules() ([]*messages.VersioningRow, error) {
 	return reply.GetRules(), err
 }
 
+// bucketRule returns the versioning rule that applies to the whole bucket, or nil.
+func (r *request) bucketRule() (*messages.VersioningRow, error) {
+	rules, err := r.versioningRules()
+	if len(rules) == 0 || !strings.HasPrefix("/"+r.bucket+"/", rules[0].Prefix) {
+		return nil, err
+	}
+	return rules[0], err
+}
+
 func (r *request) getVersioning() error {
 	var out versioning
-	switch rules, err := r.versioningRules(); {
+	switch rule, err := r.bucketRule(); {
 	case err != nil:
 		return err
-	case len(rules) == 0 || !strings.HasPrefix("/"+r.bucket+"/", rules[0].Prefix):
-	case rules[0].State == messages.VersioningState_VERSIONING_ENABLED:
+	case rule == nil:
+	case rule.State == messages.VersioningState_VERSIONING_ENABLED:
 		out.Status = "Enabled"
 	default:
 		out.Status = "Suspended"
