@@ -1,8 +1,7 @@
 package httpapi
 
 import (
-	"unicode"
-	"unicode/utf8"
+	"bytes"
 
 	"tiercel/cluster/model"
 )
@@ -29,17 +28,6 @@ func readTier(value []byte) (model.Tier, error) {
 		clip(string(value)))
 }
 
-func readContentType(value []byte) (string, error) {
-	if len(value) > model.MaxContentTypeBytes {
-		return "", badHeader("the Content-Type has %d bytes; at most %d are allowed", len(value),
-			model.MaxContentTypeBytes)
-	}
-	if !isVisibleASCII(value, true) {
-		return "", badHeader("the Content-Type must be printable ASCII")
-	}
-	return string(value), nil
-}
-
 func readIdempotencyKey(value []byte) (string, error) {
 	switch {
 	case value == nil:
@@ -47,38 +35,62 @@ func readIdempotencyKey(value []byte) (string, error) {
 	case len(value) == 0 || len(value) > model.MaxIdempotencyKeyBytes:
 		return "", badHeader("the Idempotency-Key must have 1 to %d bytes, not %d",
 			model.MaxIdempotencyKeyBytes, len(value))
-	case !isVisibleASCII(value, false):
+	case !isVisibleASCII(value):
 		return "", badHeader("the Idempotency-Key must be printable ASCII without spaces")
 	}
 	return string(value), nil
 }
 
-// readMeta makes the metadata of a file of its X-Meta-* headers. Names are made
-// lower case; values are UTF-8 without control characters.
-func readMeta(fields []metaField) (map[string]string, error) {
-	if len(fields) == 0 {
-		return nil, nil
-	}
-	if len(fields) > model.MaxMetaEntries {
-		return nil, badHeader("the request has %d X-Meta headers; at most %d are allowed", len(fields),
-			model.MaxMetaEntries)
-	}
-	meta := make(map[string]string, len(fields))
-	total := 0
-	for _, f := range fields {
-		name := string(appendLower(nil, f.name))
-		if total += len(name) + len(f.value); total > model.MaxMetaBytes {
-			return nil, badHeader("the X-Meta headers have more than %d bytes in all", model.MaxMetaBytes)
+// readMeta returns the metadata in the headers of a request. encodeMeta validates it.
+func readMeta(h *headers) (meta model.Meta, err error) {
+	for i, value := range h.kept {
+		if model.Header(i) != model.ContentEncoding || !equalFold(value, "identity") {
+			meta.Headers[i] = string(value)
 		}
-		if !isCleanText(f.value) {
-			return nil, badHeader("the header X-Meta-%s must be UTF-8 without control characters", clip(name))
-		}
-		if _, twice := meta[name]; twice {
-			return nil, badHeader("the header X-Meta-%s is given more than once", clip(name))
-		}
-		meta[name] = string(f.value)
 	}
-	return meta, nil
+	for _, f := range h.meta {
+		if err := addUserMeta(&meta, f.name, string(f.value)); err != nil {
+			return meta, err
+		}
+	}
+	return meta, checkEncoding(h.encoding())
+}
+
+// addUserMeta adds an entry under its name in lower case. It rejects a name that is there already.
+func addUserMeta(meta *model.Meta, name []byte, value string) error {
+	lower := string(appendLower(nil, name))
+	if _, twice := meta.User[lower]; twice {
+		return badHeader("the metadata %q is given more than once", clip(lower))
+	}
+	if meta.User == nil {
+		meta.User = make(map[string]string)
+	}
+	meta.User[lower] = value
+	return nil
+}
+
+// encodeMeta returns the stored form of metadata. Every error is invalid_argument: too_large is about the content.
+func encodeMeta(meta *model.Meta) (map[string]string, error) {
+	stored, err := meta.Encode()
+	if err != nil {
+		return nil, badHeader("%s", messageOf(err))
+	}
+	return stored, nil
+}
+
+// checkEncoding refuses a Content-Encoding that frames the content. The others are kept with the file, which is stored
+// as it was sent, and are in the header when it is read.
+func checkEncoding(value []byte) error {
+	for coding := range bytes.SplitSeq(value, []byte(",")) {
+		switch coding = trimOWS(coding); {
+		case equalFold(coding, "aws-chunked"):
+			return badHeader(
+				"the Content-Encoding aws-chunked is not supported; send the content without signatures in it")
+		case len(value) > 0 && !isToken(coding):
+			return badHeader("the Content-Encoding %q is malformed", clip(string(value)))
+		}
+	}
+	return nil
 }
 
 // maxRequestIDBytes bounds a request id that a client may choose.
@@ -98,29 +110,11 @@ func saneRequestID(id []byte) bool {
 	return true
 }
 
-func isVisibleASCII(s []byte, space bool) bool {
+func isVisibleASCII(s []byte) bool {
 	for _, c := range s {
-		if c < ' ' || c == ' ' && !space || c >= 0x7f {
+		if c <= ' ' || c >= 0x7f {
 			return false
 		}
-	}
-	return true
-}
-
-func isCleanText(s []byte) bool {
-	for len(s) > 0 {
-		if s[0] < utf8.RuneSelf {
-			if s[0] < ' ' || s[0] == 0x7f {
-				return false
-			}
-			s = s[1:]
-			continue
-		}
-		r, size := utf8.DecodeRune(s)
-		if r == utf8.RuneError && size == 1 || unicode.IsControl(r) {
-			return false
-		}
-		s = s[size:]
 	}
 	return true
 }

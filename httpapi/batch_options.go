@@ -75,21 +75,6 @@ func (b *batchBody) verified() (io.Reader, error) {
 	return bytes.NewReader(whole), err
 }
 
-// describeItem gives an item the type and metadata of its record, under the rules for the headers of a PUT.
-func describeItem(it *model.BatchItem, r *messages.BatchRecord) (err error) {
-	var fields []metaField
-	for name, value := range r.Meta {
-		if !isToken([]byte(name)) {
-			return badItem("the metadata name %q cannot be part of a header name", clip(name))
-		}
-		fields = append(fields, metaField{[]byte(name), []byte(value)})
-	}
-	if it.Meta, err = readMeta(fields); err == nil {
-		it.ContentType, err = readContentType([]byte(r.ContentType))
-	}
-	return err
-}
-
 // batchSchema answers GET /batch.proto.
 func (c *call) batchSchema() error {
 	c.ctx.Response.Header.SetContentType("text/plain; charset=utf-8")

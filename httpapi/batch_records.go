@@ -84,7 +84,25 @@ func (d *recordsDecoder) decode(message []byte) *model.BatchItem {
 	}
 	it := d.batch.item(r.Path, model.Tier(r.Tier), int64(len(r.Data)), bytes.NewReader(r.Data))
 	if it.Err == nil {
-		it.Err = describeItem(it, &r)
+		it.ContentType = r.ContentType
+		it.Meta, it.Err = recordMeta(&r)
 	}
 	return it
+}
+
+// recordMeta validates the attributes of a record, and returns the stored form of its metadata.
+func recordMeta(r *messages.BatchRecord) (map[string]string, error) {
+	if err := model.CheckContentType(r.ContentType); err != nil {
+		return nil, err
+	}
+	if len(r.Meta) > model.MaxMetaEntries { // a record can have a million, which are not worth copying
+		return nil, badItem("the metadata has %d entries; at most %d are allowed", len(r.Meta), model.MaxMetaEntries)
+	}
+	var meta model.Meta
+	for name, value := range r.Meta {
+		if err := addUserMeta(&meta, []byte(name), value); err != nil {
+			return nil, err
+		}
+	}
+	return encodeMeta(&meta)
 }

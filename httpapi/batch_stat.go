@@ -2,8 +2,8 @@ package httpapi
 
 import (
 	"context"
+	"maps"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -63,15 +63,11 @@ func detailsOf(ctx context.Context, gw Gateway, tenant, path string) (d api.File
 	}
 	row := stat.Row
 	d = api.FileDetails{
-		Path: path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), ContentType: row.ContentType,
+		Path: path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier),
 		ETag: string(appendETag(nil, row.Version, row.Crc32C)), ChecksumCRC32C: string(appendChecksum(nil, row.Crc32C)),
-		Meta: map[string]string{}, InDoubt: inDoubt(stat),
+		ContentType: model.DecodeContentType(row.ContentType), Meta: map[string]string{}, InDoubt: inDoubt(stat),
 	}
-	metaHeaders(row, func(header, value string) {
-		if name, ok := strings.CutPrefix(header, "X-Meta-"); ok {
-			d.Meta[name] = value
-		}
-	})
+	maps.Copy(d.Meta, model.DecodeMeta(row.Meta).User)
 	return d, nil
 }
 

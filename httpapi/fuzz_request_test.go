@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -57,10 +58,9 @@ func attributesOf(req *model.PutRequest) error {
 		len(req.IdempotencyKey) > model.MaxIdempotencyKeyBytes {
 		return fmt.Errorf("beyond a limit: %+v", req)
 	}
-	for k, v := range req.Meta {
-		if k == "" || k != strings.ToLower(k) || !isCleanText([]byte(v)) {
-			return fmt.Errorf("metadata %q: %q", k, v)
-		}
+	meta := model.DecodeMeta(req.Meta)
+	if again, _ := meta.Encode(); !maps.Equal(again, req.Meta) {
+		return fmt.Errorf("metadata %q", req.Meta)
 	}
 	return nil
 }

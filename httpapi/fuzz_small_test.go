@@ -19,29 +19,32 @@ func FuzzQuota(f *testing.F) {
 		`{"limit_bytes":-1}`, `{"tenant":7,"limit_bytes":1.5}`,
 		`{"tenant":"_tiercel","limit_bytes":9223372036854775808}`, `{"tenant":"a","limit_bytes":"5"}`,
 		`{"tenant":"a","limit_bytes":1e3}`, `{"tenant":"a","limit_bytes":-0}`,
+		`{"tenant":"a","limit_files":3}`, `{"tenant":"a","limit_files":null,"limit_bytes":1}`,
 	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		obj, err := decodeObject(body, "tenant", "limit_bytes")
+		obj, err := decodeObject(body, "tenant", "limit_bytes", "limit_files")
 		if refused(t, err) {
 			return
 		}
-		tenant, limit, err := decodeQuota(obj)
+		changes, err := decodeQuota(obj)
 		if refused(t, err) {
 			return
 		}
-		require.NoError(t, model.CheckTenant(tenant))
-		var said struct {
-			Limit *json.Number `json:"limit_bytes"`
-		}
-		require.NoError(t, json.Unmarshal(body, &said))
-		require.Equal(t, said.Limit == nil, limit == nil)
-		if limit != nil {
-			require.GreaterOrEqual(t, *limit, int64(0))
-			n, err := said.Limit.Int64()
-			require.NoError(t, err)
-			require.Equal(t, n, *limit)
+		require.Len(t, changes, len(obj)-1, "one change for each limit that is given")
+		for _, change := range changes {
+			require.NoError(t, model.CheckTenant(change.Tenant))
+			said, remove, limit := obj["limit_bytes"], change.Remove, change.LimitBytes
+			if files := change.Files; files != nil {
+				require.Negative(t, limit, "an older master must reject it")
+				said, remove, limit = obj["limit_files"], files.Remove, files.Files
+			}
+			require.Equal(t, said == nil, remove)
+			if number, given := said.(json.Number); given {
+				n, err := number.Int64()
+				require.True(t, err == nil && n == limit && n >= 0)
+			}
 		}
 	})
 }
@@ -154,14 +157,11 @@ func FuzzAttributes(f *testing.F) {
 		if tier, err := readTier(value); !refused(t, err) {
 			require.True(t, tier.Valid() || value == nil)
 		}
-		if text, err := readContentType(value); !refused(t, err) {
-			require.True(t, isVisibleASCII([]byte(text), true) && len(text) <= model.MaxContentTypeBytes)
-		}
 		if key, err := readIdempotencyKey(value); !refused(t, err) {
-			require.True(t, isVisibleASCII([]byte(key), false) && len(key) <= model.MaxIdempotencyKeyBytes)
+			require.True(t, isVisibleASCII([]byte(key)) && len(key) <= model.MaxIdempotencyKeyBytes)
 		}
 		if saneRequestID(value) { // goes into logs and answers as it is
-			require.True(t, isVisibleASCII(value, false) && len(value) <= maxRequestIDBytes)
+			require.True(t, isVisibleASCII(value) && len(value) <= maxRequestIDBytes)
 		}
 		if set, err := hasFlag(value, "receipt"); !refused(t, err) {
 			require.False(t, set && len(value) == 0)

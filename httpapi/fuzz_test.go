@@ -189,8 +189,9 @@ func FuzzHeaders(f *testing.F) {
 			return
 		}
 		require.False(t, h.contentLength != nil && h.transferEncoding != nil)
-		if meta, err := readMeta(h.meta); err == nil {
-			for k, v := range meta {
+		if meta, err := readMeta(&h); err == nil {
+			stored, _ := meta.Encode()
+			for k, v := range stored {
 				require.NotEmpty(t, k)
 				require.True(t, utf8.ValidString(v) && !strings.ContainsAny(v, "\r\n\x00"))
 			}

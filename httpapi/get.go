@@ -140,7 +140,7 @@ func (c *call) sendSmall(ctx context.Context, src *source) error {
 func (c *call) fileHeaders(row *messages.FileRow, whole bool) {
 	h := &c.ctx.Response.Header
 	c.versionHeaders(row)
-	contentType := row.ContentType
+	contentType := model.DecodeContentType(row.ContentType)
 	if contentType == "" {
 		contentType = "application/octet-stream"
 	}
@@ -156,7 +156,15 @@ func (c *call) fileHeaders(row *messages.FileRow, whole bool) {
 	// nor run it.
 	h.SetCanonical(headerNoSniff, valueNoSniff)
 	h.SetCanonical(headerPolicy, valueSandbox)
-	metaHeaders(row, h.Set)
+	meta := model.DecodeMeta(row.Meta)
+	for name, value := range meta.User {
+		h.Set("X-Meta-"+name, value)
+	}
+	for i, value := range meta.Headers {
+		if value != "" {
+			h.Set(model.HeaderNames[i], value)
+		}
+	}
 }
 
 var (

@@ -23,7 +23,7 @@ type headers struct {
 	ifMatch, ifNoneMatch, ifRange      []byte
 	ifModifiedSince, ifUnmodifiedSince []byte
 	rng                                []byte
-	kept                               [len(keptHeaders)][]byte // in the order of keptHeaders
+	kept                               [len(model.HeaderNames)][]byte // by model.Header
 	meta                               []metaField
 }
 
@@ -31,7 +31,7 @@ type headers struct {
 type metaField struct{ name, value []byte }
 
 // encoding is the Content-Encoding.
-func (h *headers) encoding() []byte { return h.kept[keptEncoding] }
+func (h *headers) encoding() []byte { return h.kept[model.ContentEncoding] }
 
 func (h *headers) reset() { *h = headers{meta: h.meta[:0]} }
 
@@ -162,9 +162,9 @@ func (h *headers) slot(lower []byte) (field *[]byte, list bool) {
 	case "range":
 		return &h.rng, false
 	}
-	for i, k := range keptHeaders {
-		if string(lower) == k.name {
-			return &h.kept[i], k.list
+	for i, name := range model.HeaderNames {
+		if kept := model.Header(i); string(lower) == name {
+			return &h.kept[i], kept != model.ContentDisposition && kept != model.Expires
 		}
 	}
 	return nil, false

@@ -81,7 +81,7 @@ func (s *Server) readTenants(ctx context.Context) *meteredTenants {
 }
 
 var tenantFamilies = []metrics.Family[*meteredTenants]{
-	byTenant("tiercel_tenant_used_bytes", "Content that counts against the quota.",
+	byTenant("tiercel_tenant_used_bytes", "Content and metadata that count against the quota.",
 		func(q *messages.QuotaInfo) (int64, bool) { return q.UsedBytes, true }),
 	byTenant("tiercel_tenant_limit_bytes", "The quota, if the tenant has one.",
 		func(q *messages.QuotaInfo) (int64, bool) { return q.LimitBytes, q.Limited }),

@@ -93,13 +93,11 @@ func (c *call) readAttributes(req *model.PutRequest) (err error) {
 	if req.ContentType, err = readFileType(c.h.contentType); err != nil {
 		return err
 	}
-	if err = checkEncoding(c.h.encoding()); err != nil {
+	meta, err := readMeta(&c.h)
+	if err != nil {
 		return err
 	}
-	if req.Meta, err = readMeta(c.h.meta); err != nil {
-		return err
-	}
-	if req.Meta, err = readKept(&c.h, req.Meta); err != nil {
+	if req.Meta, err = encodeMeta(&meta); err != nil {
 		return err
 	}
 	if req.IdempotencyKey, err = readIdempotencyKey(c.h.idempotencyKey); err != nil {
@@ -127,7 +125,8 @@ func readFileType(contentType []byte) (string, error) {
 	case equalFold(mediaType, "application/x-www-form-urlencoded"):
 		return "", nil
 	}
-	return readContentType(contentType)
+	text := string(contentType)
+	return text, model.CheckContentType(text)
 }
 
 // readContent reads the digests of the body. It refuses Content-Range, because a part would be stored as the whole

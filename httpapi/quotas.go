@@ -17,6 +17,9 @@ func newQuota(q *messages.QuotaInfo) api.Quota {
 	if q.GetLimited() {
 		a.LimitBytes = &q.LimitBytes
 	}
+	if limit := q.GetFileLimit(); limit != nil {
+		a.LimitFiles, a.OverQuota = &limit.Files, a.OverQuota || q.Files > limit.Files
+	}
 	return a
 }
 
@@ -65,53 +68,58 @@ func (c *call) listQuotas() (err error) {
 
 // changeQuota answers POST /quotas: 200 with the tenant's limit and usage.
 func (c *call) changeQuota() error {
-	obj, err := c.readObject("tenant", "limit_bytes")
+	obj, err := c.readObject("tenant", "limit_bytes", "limit_files")
 	if err != nil {
 		return err
 	}
-	tenant, limit, err := decodeQuota(obj)
+	changes, err := decodeQuota(obj)
 	if err != nil {
 		return err
 	}
-	change := &messages.ChangeQuota{Tenant: tenant, Remove: limit == nil}
-	if limit != nil {
-		change.LimitBytes = *limit
-	}
-	reply, err := operate[*messages.ChangeQuotaReply](c, change)
-	if err != nil {
-		return err
+	var reply *messages.ChangeQuotaReply
+	for _, change := range changes {
+		if reply, err = operate[*messages.ChangeQuotaReply](c, change); err != nil {
+			return err
+		}
 	}
 	return c.answerValue(newQuota(reply.GetQuota()))
 }
 
-// decodeQuota reads a tenant and its limit, nil for none. Both must be given: a limit that was left out by mistake must
-// not take one away. The error lists all problems.
-func decodeQuota(obj object) (tenant string, limit *int64, err error) {
+// decodeQuota returns one change for each limit that is given. The limit on files comes first, because an older cluster
+// rejects it. The error lists all problems.
+func decodeQuota(obj object) (changes []*messages.ChangeQuota, err error) {
 	p := &problems{}
 	tenant, isText := obj["tenant"].(string)
-	switch {
-	case !isText:
+	if !isText {
 		p.add("tenant", "must be given, as a string")
-	default:
-		if err := model.CheckTenant(tenant); err != nil {
-			p.add("tenant", "%s", messageOf(err))
-		}
+	} else if err := model.CheckTenant(tenant); err != nil {
+		p.add("tenant", "%s", messageOf(err))
 	}
-	switch v, given := obj["limit_bytes"]; n := v.(type) {
-	case nil:
-		if !given {
-			p.add("limit_bytes", "must be given: bytes, or null to take the limit away")
-		}
-	case json.Number:
-		bytes, err := strconv.ParseInt(string(n), 10, 64)
-		if err != nil || bytes < 0 {
-			p.add("limit_bytes", "must be a whole number of bytes, 0 or more, not %s", clip(string(n)))
-		}
-		limit = &bytes
-	default:
-		p.add("limit_bytes", "must be a whole number of bytes, 0 or more, or null")
+	if v, given := obj["limit_files"]; given {
+		files := &messages.SetFileLimit{Tenant: tenant, Remove: v == nil, Files: decodeLimit(p, "files", v)}
+		changes = append(changes, &messages.ChangeQuota{Tenant: tenant, LimitBytes: -1, Files: files})
 	}
-	return tenant, limit, p.err("change a quota")
+	if v, given := obj["limit_bytes"]; given {
+		changes = append(changes,
+			&messages.ChangeQuota{Tenant: tenant, Remove: v == nil, LimitBytes: decodeLimit(p, "bytes", v)})
+	}
+	if len(changes) == 0 {
+		p.add("limit_bytes", "must be given, unless limit_files is: bytes, or null to take the limit away")
+	}
+	return changes, p.err("change a quota")
+}
+
+// decodeLimit returns the value of the field limit_<unit>, or 0 for null.
+func decodeLimit(p *problems, unit string, v any) int64 {
+	text, isNumber := v.(json.Number)
+	limit, err := strconv.ParseInt(string(text), 10, 64)
+	switch {
+	case v != nil && !isNumber:
+		p.add("limit_"+unit, "must be a whole number of %s, 0 or more, or null", unit)
+	case v != nil && (err != nil || limit < 0):
+		p.add("limit_"+unit, "must be a whole number of %s, 0 or more, not %s", unit, clip(string(text)))
+	}
+	return limit
 }
 
 // verifyQuotas answers POST /quotas/verify.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
 )
 
 const (
@@ -70,7 +72,7 @@ func (c *call) sendStream(ctx context.Context, src *source, spans []span) error 
 		st.segments = []segment{{span: spans[0]}}
 	default:
 		status = fasthttp.StatusPartialContent
-		st.segments, contentType = layOutParts(spans, src.row.ContentType, size)
+		st.segments, contentType = layOutParts(spans, model.DecodeContentType(src.row.ContentType), size)
 	}
 	for _, seg := range st.segments {
 		st.left += int64(len(seg.head)) + seg.bytes()

@@ -2,28 +2,19 @@ package httpapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"maps"
 	"strconv"
-	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/multipart"
 	"tiercel/internal/credit"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
-const (
-	opComplete = "complete upload"
-	// completeTries bounds the tries of a completion while late repeats replace its parts.
-	completeTries = 5
-	// completedAmong is how many of a path's newest versions a repeated completion looks at.
-	completedAmong = 100
-)
+const opComplete = "complete upload"
 
 // completion is a POST /uploads/{id}/complete: what the client says of the whole file.
 type completion struct {
@@ -48,15 +39,25 @@ func (c *call) completeUpload() error {
 	}
 	ctx, cancel := c.context(timeout)
 	defer cancel()
-	row, err := m.compose(ctx)
-	for try := 1; try < completeTries && (reasonOf(err) == "source_changed" || errors.Is(err, errVersionGone)); try++ {
-		row, err = m.compose(ctx)
+	u, id, err := c.requestedUpload()
+	if err != nil {
+		return err
 	}
-	if err != nil { // another request may have completed the upload, before this one or meanwhile
-		var unknown error
-		if row, unknown = m.completed(ctx); row == nil || unknown != nil {
-			return cmp.Or(unknown, err)
-		}
+	row, err := u.Complete(ctx, multipart.Completion{
+		Path: m.target, ID: id,
+		Choose: func(file *messages.FileAttributes, stored []*messages.ListedFile) ([]*messages.ListedFile, error) {
+			return m.choose(ctx, u, file, stored)
+		},
+		Made: func(file *messages.ListedFile) (bool, error) {
+			err := m.verify(ctx, []*messages.ListedFile{file})
+			return err == nil, err
+		},
+	})
+	if lost := multipart.LostPart(err); lost != 0 {
+		return errPartMissing(int(lost), "was lost with its worker")
+	}
+	if err != nil {
+		return err
 	}
 	return c.answerReceipt(m.target, m.locate(ctx, row))
 }
@@ -111,66 +112,26 @@ func (c *call) readCompletion() (*completion, error) {
 	return m, err
 }
 
-// compose makes the file. The same log command removes the record, so of a completion and an abort only one succeeds.
-func (m *completion) compose(ctx context.Context) (*messages.FileRow, error) {
-	u, err := m.findUpload()
-	if err != nil {
-		return nil, err
-	}
-	if begun := u.record.Meta[metaTarget]; begun != m.target {
+// choose returns the parts 1, 2, 3 and so on, until they reach the size of the file.
+func (m *completion) choose(
+	ctx context.Context, u *multipart.Upload, file *messages.FileAttributes, parts []*messages.ListedFile,
+) ([]*messages.ListedFile, error) {
+	if begun := u.Record.Meta[metaTarget]; begun != m.target {
 		return nil, model.Errorf(model.CodeConflict, opComplete, "the upload was begun for the path %s", begun)
 	}
-	parts, err := m.chooseParts(ctx, u)
-	if err != nil {
-		return nil, err
-	}
-	file := &messages.FileAttributes{
-		Tenant: m.tenant, Path: m.target, SizeBytes: m.size, Tier: u.record.Tier, TierAsked: u.record.TierAsked,
-		ContentType: u.record.ContentType, Meta: maps.Clone(u.record.Meta),
-	}
-	delete(file.Meta, metaTarget)
-	file.Meta[multipart.MetaUpload] = u.id()
-	if file.Crc32C, err = m.verify(ctx, parts); err != nil {
-		return nil, err
-	}
-	if err := m.cond.resolveDate(ctx, m.s.gw, m.tenant, m.target); err != nil {
-		return nil, err
-	}
-	file.Conditions = cmp.Or(m.cond.message(), &messages.Conditions{})
-	file.Conditions.Source, file.Conditions.SourceVersion = u.recordPath(), u.record.Version
-	command := &messages.ComposeFile{File: file, Directory: model.PartsDir + u.Upload}
-	for i, part := range parts {
-		name := multipart.PartName(int32(i + 1))
-		command.Parts = append(command.Parts, &messages.ComposePart{Name: name, Version: part.Row.Version})
-	}
-	result, err := m.s.gw.Compose(ctx, command)
-	if reasonOf(err) == "upload_lost" {
-		return nil, m.dropLost(ctx, parts, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	m.removeParts(ctx, u)
-	return &messages.FileRow{
-		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs,
-		SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, Tier: file.Tier, TierAsked: file.TierAsked,
-	}, nil
-}
-
-// chooseParts returns the parts 1, 2, 3 and so on, until they reach the size of the file.
-func (m *completion) chooseParts(ctx context.Context, u *upload) ([]*messages.ListedFile, error) {
-	parts, err := u.parts(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for i, size := 0, uint64(0); ; i++ {
-		if i == len(parts) || parts[i].Path != u.Path(int32(i+1)) {
-			return nil, errPartMissing(i+1, "has not arrived")
+	n := 0
+	for size := uint64(0); n == 0 || size < m.size; n++ {
+		if n == len(parts) || parts[n].Path != u.PartPath(multipart.PartName(int32(n+1))) {
+			return nil, errPartMissing(n+1, "has not arrived")
 		}
-		if size += parts[i].Row.SizeBytes; size >= m.size {
-			return parts[:i+1], nil
-		}
+		size += parts[n].Row.SizeBytes
 	}
+	if err := m.verify(ctx, parts[:n]); err != nil {
+		return nil, err
+	}
+	err := m.cond.resolveDate(ctx, m.s.gw, m.tenant, m.target)
+	file.Conditions = m.cond.message()
+	return parts[:n], err
 }
 
 func errPartMissing(number int, why string) error {
@@ -178,60 +139,28 @@ func errPartMissing(number int, why string) error {
 		With("missing_part", strconv.Itoa(number))
 }
 
-// dropLost deletes the part that the catalog has refused as lost, so that a client which resumes sends it again.
-func (m *completion) dropLost(ctx context.Context, parts []*messages.ListedFile, refusal error) error {
-	for i, part := range parts {
-		if strings.HasSuffix(clientError(refusal).Details["volume"], part.Path) {
-			_, err := m.s.gw.Delete(ctx, m.tenant, part.Path,
-				&messages.Conditions{Versions: []uint64{part.Row.Version}})
-			return cmp.Or(err, errPartMissing(i+1, "was lost with its worker"))
-		}
-	}
-	return refusal
-}
-
-// completed returns the file that this upload has become, or nil.
-func (m *completion) completed(ctx context.Context) (*messages.FileRow, error) {
-	page, err := m.s.gw.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Tenant: m.tenant, Prefix: m.target, OnePath: true,
-		Of: messages.List_VERSIONS, Limit: completedAmong,
-	})
-	var made *messages.ListedFile
-	for _, f := range page.GetFiles() {
-		if id, composed := f.Row.Meta[multipart.MetaUpload]; composed && f.Path == m.target &&
-			id == m.requestedUpload() {
-			made = f // the oldest: later ones are copies of it
-		}
-	}
-	if made != nil {
-		_, err = m.verify(ctx, []*messages.ListedFile{made})
-	}
-	return made.GetRow(), err
-}
-
-// verify returns the crc32c of the pieces together, or a conflict if they are not the file that the client describes.
-func (m *completion) verify(ctx context.Context, pieces []*messages.ListedFile) (crc uint32, err error) {
+// verify returns a conflict if the pieces are not the file that the client describes.
+func (m *completion) verify(ctx context.Context, pieces []*messages.ListedFile) error {
 	differs := func(field string, found any) error {
 		return model.Errorf(model.CodeConflict, opComplete, "the parts do not form this file: their %s is %v; "+
 			"GET /uploads/{id} shows what has arrived", field, found)
 	}
-	size := uint64(0)
-	for _, p := range pieces {
-		crc, size = model.JoinChecksums(crc, p.Row.Crc32C, p.Row.SizeBytes), size+p.Row.SizeBytes
-	}
-	switch {
+	switch size, crc := multipart.Sum(pieces); {
 	case size != m.size:
-		return 0, differs("size_bytes", size)
+		return differs("size_bytes", size)
 	case m.crc != nil && *m.crc != crc:
-		return 0, differs("checksum_crc32c", string(appendChecksum(nil, crc)))
+		return differs("checksum_crc32c", string(appendChecksum(nil, crc)))
 	case len(m.sha256) == 0:
-		return crc, nil
+		return nil
 	}
 	sum, err := m.hash(ctx, pieces)
+	if errors.Is(err, errVersionGone) {
+		return multipart.ErrReplaced
+	}
 	if err == nil && !bytes.Equal(sum, m.sha256) {
 		err = differs("sha256", hex.EncodeToString(sum))
 	}
-	return crc, err
+	return err
 }
 
 // hash reads the pieces and returns their SHA-256.

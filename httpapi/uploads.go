@@ -16,7 +16,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/multipart"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -35,36 +35,21 @@ const (
 // upload has ended, but never the same id.
 var uploadID = regexp.MustCompile(`^(` + uploadMark + `[0-9a-f]{32})-[0-9]{1,20}$`)
 
-// upload is a resumable upload. Its record has the tier, type and metadata of the file.
-type upload struct {
-	multipart.Parts
-	record *messages.FileRow
+// uploadNamed returns a resumable upload. Its record has the tier, type and metadata of the file.
+func (c *call) uploadNamed(tenant, name string) *multipart.Upload {
+	return &multipart.Upload{Store: c.s.gw, Log: c.s.cfg.Logger, Tenant: tenant, Name: name, OnlyNewParts: true}
 }
 
-func (c *call) uploadNamed(tenant, name string, record *messages.FileRow) *upload {
-	return &upload{multipart.Parts{Store: c.s.gw, Tenant: tenant, Upload: name}, record}
+func idOfUpload(name string, record *messages.FileRow) string {
+	return name + "-" + strconv.FormatUint(record.Version, 10)
 }
 
-func (u *upload) id() string         { return u.Upload + "-" + strconv.FormatUint(u.record.GetVersion(), 10) }
-func (u *upload) recordPath() string { return model.UploadsDir + u.Upload }
-
-// parts returns the parts that have arrived, without those that an earlier upload of the same name has left.
-func (u *upload) parts(ctx context.Context) (own []*messages.ListedFile, err error) {
-	all, _, err := u.List(ctx, 0, model.MaxComposeParts)
-	for _, part := range all {
-		if part.Row.Version > u.record.Version {
-			own = append(own, part)
-		}
-	}
-	return own, err
-}
-
-func (u *upload) describe(ctx context.Context) (api.Upload, error) {
+func describeUpload(ctx context.Context, u *multipart.Upload) (api.Upload, error) {
 	a := api.Upload{
-		UploadID: u.id(), Path: u.record.Meta[metaTarget], Tier: int(u.record.Tier),
-		StartedAt: timestamp(u.record.ModifiedUnixMs),
+		UploadID: idOfUpload(u.Name, u.Record), Path: u.Record.Meta[metaTarget], Tier: int(u.Record.Tier),
+		StartedAt: timestamp(u.Record.ModifiedUnixMs),
 	}
-	parts, err := u.parts(ctx)
+	parts, _, err := u.Parts(ctx, "", multipart.AllParts)
 	for _, part := range parts {
 		a.SizeBytes += int64(part.Row.SizeBytes)
 		a.Parts = append(a.Parts, describePart(part.Path, part.Row))
@@ -80,37 +65,31 @@ func describePart(at string, row *messages.FileRow) api.UploadPart {
 	}
 }
 
-func errNoUpload() error {
-	return model.Errorf(model.CodeNotFound, "find upload",
-		"there is no such upload: it was completed or aborted, or it has expired; POST /uploads begins a new one")
-}
-
-// requestedUpload returns the id in the path of the request.
-func (c *call) requestedUpload() string {
-	id, _, _ := strings.Cut(string(c.path[len(basePath+"/uploads/"):]), "/")
-	return id
+// requestedUpload returns the upload that the request names, and its id. It does not look it up.
+func (c *call) requestedUpload() (u *multipart.Upload, id string, err error) {
+	tenant, err := readTenant(c.h.tenant)
+	if err != nil {
+		return nil, "", err
+	}
+	id, _, _ = strings.Cut(string(c.path[len(basePath+"/uploads/"):]), "/")
+	match := uploadID.FindStringSubmatch(id)
+	if match == nil {
+		return nil, "", badTarget("%q is not an upload id; GET /uploads lists them", clip(id))
+	}
+	u = c.uploadNamed(tenant, match[1])
+	u.Owns = func(record *messages.FileRow) bool { return idOfUpload(u.Name, record) == id }
+	return u, id, nil
 }
 
 // findUpload returns the upload that the request names, or not_found.
-func (c *call) findUpload() (*upload, error) {
-	tenant, err := readTenant(c.h.tenant)
+func (c *call) findUpload() (*multipart.Upload, error) {
+	u, _, err := c.requestedUpload()
 	if err != nil {
 		return nil, err
 	}
-	id := uploadID.FindStringSubmatch(c.requestedUpload())
-	if id == nil {
-		return nil, badTarget("%q is not an upload id; GET /uploads lists them", clip(c.requestedUpload()))
-	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	u := c.uploadNamed(tenant, id[1], nil)
-	if u.record, err = u.Record(ctx); err != nil {
-		return nil, err
-	}
-	if u.record == nil || u.id() != id[0] {
-		return nil, errNoUpload()
-	}
-	return u, nil
+	return u, u.Find(ctx)
 }
 
 // beginUpload answers POST /uploads: 201 with a new upload, or 200 with the one that has the same path and key.
@@ -122,27 +101,37 @@ func (c *call) beginUpload() error {
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
 	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(req.IdempotencyKey, rand.Text())))
-	u, status := c.uploadNamed(req.Tenant, uploadMark+hex.EncodeToString(name[:16]), nil), fasthttp.StatusOK
-	for u.record, err = u.Record(ctx); err == nil && u.record == nil; {
-		if u.record, err = c.storeRecord(ctx, *req, u.recordPath()); err == nil {
-			status = fasthttp.StatusCreated
-		} else if model.CodeOf(err) == model.CodePreconditionFailed { // another request was faster
-			u.record, err = u.Record(ctx)
+	u := c.uploadNamed(req.Tenant, uploadMark+hex.EncodeToString(name[:16]))
+	if req.Tier == model.TierUnset { // the record gets the tier of the file, so one that cannot be written fails now
+		status, err := c.s.gw.Cluster(ctx)
+		if err != nil {
+			return err
 		}
+		req.Placed, _ = c.s.gw.TierOf(status.GetCluster().GetTiers(), req.Path)
 	}
+	created, err := u.Begin(ctx, *req, c.putRow)
 	if err != nil {
 		return err
 	}
-	r := u.record
-	if r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType || !maps.Equal(r.Meta, req.Meta) {
+	if r := u.Record; r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType ||
+		!maps.Equal(r.Meta, req.Meta) {
+		id := idOfUpload(u.Name, r)
 		return model.Errorf(model.CodeConflict, "begin upload", "the upload %s has this path and Idempotency-Key, but "+
-			"another tier, type or metadata; abort it, or take another key", u.id()).With("upload_id", u.id())
+			"another tier, type or metadata; abort it, or take another key", id).With("upload_id", id)
 	}
-	a, err := u.describe(ctx)
-	if err != nil {
+	a, err := describeUpload(ctx, u)
+	switch {
+	case err != nil:
 		return err
+	case created:
+		return c.answerValueAs(fasthttp.StatusCreated, a)
 	}
-	return c.answerValueAs(status, a)
+	return c.answerValue(a)
+}
+
+func (c *call) putRow(ctx context.Context, req *model.PutRequest) (*messages.FileRow, error) {
+	reply, err := c.s.gw.Put(ctx, req)
+	return reply.GetRow(), putError(reply, err)
 }
 
 // readBegin returns the path of the file, and the attributes of the record.
@@ -165,13 +154,12 @@ func (c *call) readBegin() (req *model.PutRequest, err error) {
 	}
 	// The file gets MetaUpload in place of metaTarget. It must fit then, too.
 	const longestID = 64
-	meta, total := map[string]string{metaTarget: req.Path}, len(metaTarget)+max(len(req.Path), longestID)
-	for name, value := range req.Meta {
-		meta[name], total = value, total+len(name)+len(value)
-	}
-	if req.Meta = meta; len(meta) > model.MaxMetaEntries || total > model.MaxMetaBytes {
-		return nil, badHeader("an upload may have %d metadata entries, with %d bytes together with its path",
-			model.MaxMetaEntries-1, model.MaxMetaBytes)
+	meta := model.DecodeMeta(req.Meta)
+	for _, target := range []string{strings.Repeat("x", longestID), req.Path} {
+		meta.Set(metaTarget, target)
+		if req.Meta, err = encodeMeta(&meta); err != nil {
+			return nil, badHeader("the path of an upload counts as metadata, and %s", messageOf(err))
+		}
 	}
 	return req, nil
 }
@@ -179,20 +167,6 @@ func (c *call) readBegin() (req *model.PutRequest, err error) {
 // conditional reports whether the request has a precondition of a write.
 func (h *headers) conditional() bool {
 	return h.ifMatch != nil || h.ifNoneMatch != nil || h.ifUnmodifiedSince != nil
-}
-
-// storeRecord stores the record in the tier that the file will have. A tier that cannot be written is refused now.
-func (c *call) storeRecord(ctx context.Context, req model.PutRequest, at string) (*messages.FileRow, error) {
-	if req.Tier == model.TierUnset {
-		status, err := c.s.gw.Cluster(ctx)
-		if err != nil {
-			return nil, err
-		}
-		req.Placed, _ = c.s.gw.TierOf(status.GetCluster().GetTiers(), req.Path)
-	}
-	req.Path, req.IdempotencyKey, req.MustNotExist, req.Body = at, "", true, strings.NewReader("")
-	reply, err := c.s.gw.Put(ctx, &req)
-	return reply.GetRow(), putError(reply, err)
 }
 
 // showUpload answers GET /uploads/{id}.
@@ -203,7 +177,7 @@ func (c *call) showUpload() error {
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	a, err := u.describe(ctx)
+	a, err := describeUpload(ctx, u)
 	if err != nil {
 		return err
 	}
@@ -230,7 +204,9 @@ func (c *call) listUploads() (err error) {
 	}
 	list := api.UploadList{Uploads: make([]api.Upload, len(page.Files))}
 	for i, f := range page.Files {
-		if list.Uploads[i], err = c.uploadNamed(req.Tenant, path.Base(f.Path), f.Row).describe(ctx); err != nil {
+		u := c.uploadNamed(req.Tenant, path.Base(f.Path))
+		u.Record = f.Row
+		if list.Uploads[i], err = describeUpload(ctx, u); err != nil {
 			return err
 		}
 		list.Uploads[i].Parts = nil
@@ -249,21 +225,9 @@ func (c *call) abortUpload() error {
 	}
 	ctx, cancel := c.context(c.s.cfg.RequestTimeout)
 	defer cancel()
-	_, err = c.s.gw.Delete(ctx, u.Tenant, u.recordPath(), &messages.Conditions{Versions: []uint64{u.record.Version}})
-	if code := model.CodeOf(err); code == model.CodeNotFound || code == model.CodePreconditionFailed {
-		return errNoUpload()
-	}
-	if err != nil {
+	if err := u.Abort(ctx); err != nil {
 		return err
 	}
-	c.removeParts(ctx, u)
 	c.ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
 	return nil
-}
-
-func (c *call) removeParts(ctx context.Context, u *upload) {
-	if err := u.Remove(ctx); err != nil {
-		c.s.cfg.Logger.Warn("parts of an upload that has ended could not be removed; they will expire",
-			"upload", u.id(), "error", err)
-	}
 }

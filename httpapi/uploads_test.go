@@ -11,7 +11,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/multipart"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -93,35 +93,41 @@ func TestUpload_IsNotCompletedWithAGapOrOtherContent(t *testing.T) {
 	}
 }
 
-// afterList is a store that calls a function after each listing.
-type afterList struct {
+// afterEach is a store that calls a function after each listing and deletion.
+type afterEach struct {
 	multipart.Store
 	then func()
 }
 
-func (s afterList) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+func (s afterEach) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
 	defer s.then()
 	return s.Store.List(ctx, req)
 }
 
+func (s afterEach) Delete(
+	ctx context.Context, tenant, path string, cond *messages.Conditions,
+) (*messages.CommandResult, error) {
+	defer s.then()
+	return s.Store.Delete(ctx, tenant, path, cond)
+}
+
 func TestUpload_KeepsItsPartsWhileAnEarlierOneWithItsKeyIsRemoved(t *testing.T) {
-	for begins := range 3 { // after this many listings of the removal
+	for begins := range 3 { // after this many calls of the abort
 		w := inMemory(t, Config{})
 		name, _, _ := strings.Cut(w.resume("1", "2").UploadID, "-")
-		_, err := w.gw.Delete(t.Context(), model.DefaultTenant, model.UploadsDir+name, nil)
-		require.NoError(t, err)
+		old := multipart.Upload{Store: w.gw, Tenant: model.DefaultTenant, Name: name}
+		require.NoError(t, old.Find(t.Context()))
 		steps := 0
-		step := func() {
+		old.Store = afterEach{w.gw, func() {
 			if steps == begins {
 				w.resume("1")
 			}
 			steps++
-		}
-		step()
-		old := multipart.Parts{Store: afterList{w.gw, step}, Tenant: model.DefaultTenant, Upload: name}
-		require.NoError(t, old.Remove(t.Context()))
-		assert.Len(t, w.resume().Parts, 1, "the acknowledged part, sent after %d listings", begins)
-		_, err = w.gw.find(model.DefaultTenant, old.Path(2))
+		}}
+		old.Go = func(f func()) func() { return f }
+		require.NoError(t, old.Abort(t.Context()))
+		assert.Len(t, w.resume().Parts, 1, "the acknowledged part, sent after %d calls", begins)
+		_, err := w.gw.find(model.DefaultTenant, old.PartPath(multipart.PartName(2)))
 		assert.Error(t, err, "the part of the earlier upload")
 	}
 }

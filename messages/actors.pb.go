@@ -10500,6 +10500,7 @@ type QuotaInfo struct {
 	ReservedBytes int64                  `protobuf:"varint,5,opt,name=reserved_bytes,json=reservedBytes,proto3" json:"reserved_bytes,omitempty"`
 	Files         int64                  `protobuf:"varint,6,opt,name=files,proto3" json:"files,omitempty"`
 	FullUnixMs    int64                  `protobuf:"varint,7,opt,name=full_unix_ms,json=fullUnixMs,proto3" json:"full_unix_ms,omitempty"` // forecast; 0: none
+	FileLimit     *FileLimit             `protobuf:"bytes,8,opt,name=file_limit,json=fileLimit,proto3" json:"file_limit,omitempty"`       // empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10583,12 +10584,21 @@ func (x *QuotaInfo) GetFullUnixMs() int64 {
 	return 0
 }
 
+func (x *QuotaInfo) GetFileLimit() *FileLimit {
+	if x != nil {
+		return x.FileLimit
+	}
+	return nil
+}
+
 type ChangeQuota struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Remove        bool                   `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
-	LimitBytes    int64                  `protobuf:"varint,4,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Tenant     string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Remove     bool                   `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	LimitBytes int64                  `protobuf:"varint,4,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
+	// If set, this is the only change. limit_bytes is -1 then, so an older master rejects the request.
+	Files         *SetFileLimit `protobuf:"bytes,5,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10649,6 +10659,13 @@ func (x *ChangeQuota) GetLimitBytes() int64 {
 		return x.LimitBytes
 	}
 	return 0
+}
+
+func (x *ChangeQuota) GetFiles() *SetFileLimit {
+	if x != nil {
+		return x.Files
+	}
+	return nil
 }
 
 type ChangeQuotaReply struct {
@@ -16524,7 +16541,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12-\n" +
 	"\x06quotas\x18\x03 \x03(\v2\x15.tiercel.v1.QuotaInfoR\x06quotas\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\"\xdc\x01\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\"\x92\x02\n" +
 	"\tQuotaInfo\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\alimited\x18\x02 \x01(\bR\alimited\x12\x1f\n" +
@@ -16535,13 +16552,16 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x0ereserved_bytes\x18\x05 \x01(\x03R\rreservedBytes\x12\x14\n" +
 	"\x05files\x18\x06 \x01(\x03R\x05files\x12 \n" +
 	"\ffull_unix_ms\x18\a \x01(\x03R\n" +
-	"fullUnixMs\"\xb6\x01\n" +
+	"fullUnixMs\x124\n" +
+	"\n" +
+	"file_limit\x18\b \x01(\v2\x15.tiercel.v1.FileLimitR\tfileLimit\"\xe6\x01\n" +
 	"\vChangeQuota\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06remove\x18\x03 \x01(\bR\x06remove\x12\x1f\n" +
 	"\vlimit_bytes\x18\x04 \x01(\x03R\n" +
-	"limitBytes:*\x92\xf4\x18&\b\x03\x12\x10ChangeQuotaReply\x1a\x0echange a quota \x01\"\x94\x01\n" +
+	"limitBytes\x12.\n" +
+	"\x05files\x18\x05 \x01(\v2\x18.tiercel.v1.SetFileLimitR\x05files:*\x92\xf4\x18&\b\x03\x12\x10ChangeQuotaReply\x1a\x0echange a quota \x01\"\x94\x01\n" +
 	"\x10ChangeQuotaReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12+\n" +
@@ -17177,8 +17197,10 @@ var file_messages_actors_proto_goTypes = []any{
 	(JobKind)(0),                     // 235: tiercel.v1.JobKind
 	(JobState)(0),                    // 236: tiercel.v1.JobState
 	(*TierRow)(nil),                  // 237: tiercel.v1.TierRow
-	(*Election)(nil),                 // 238: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 239: tiercel.v1.ReaderPin
+	(*FileLimit)(nil),                // 238: tiercel.v1.FileLimit
+	(*SetFileLimit)(nil),             // 239: tiercel.v1.SetFileLimit
+	(*Election)(nil),                 // 240: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 241: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
@@ -17411,117 +17433,119 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 227: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
 	7,   // 228: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
 	132, // 229: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	4,   // 230: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	4,   // 231: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 232: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	132, // 233: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 234: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 235: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 236: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	137, // 237: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 238: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 239: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 240: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	141, // 241: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 242: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 243: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	143, // 244: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	144, // 245: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 246: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 247: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 248: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	147, // 249: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	224, // 250: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 251: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 252: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 253: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	137, // 254: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 255: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	232, // 256: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 257: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 258: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 259: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 260: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 261: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	155, // 262: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	232, // 263: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	45,  // 264: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	232, // 265: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 266: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	238, // 267: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	47,  // 268: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 269: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 270: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 271: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 272: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 273: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 274: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 275: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 276: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 277: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 278: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	178, // 279: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 280: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 281: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 282: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 283: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	182, // 284: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 285: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 286: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 287: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 288: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	185, // 289: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	188, // 290: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	140, // 291: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	145, // 292: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	148, // 293: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	193, // 294: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 295: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 296: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	184, // 297: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 298: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 299: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 300: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 301: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	186, // 302: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	192, // 303: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	142, // 304: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	146, // 305: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	149, // 306: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	194, // 307: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 308: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 309: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 310: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 311: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	187, // 312: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	214, // 313: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 314: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	239, // 315: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 316: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	239, // 317: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 318: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 319: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	239, // 320: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 321: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 322: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	207, // 323: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 324: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 325: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 326: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	195, // 327: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 328: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	234, // 329: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	197, // 330: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	226, // 331: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 332: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 333: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 334: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	214, // 335: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	336, // [336:336] is the sub-list for method output_type
-	336, // [336:336] is the sub-list for method input_type
-	336, // [336:336] is the sub-list for extension type_name
-	336, // [336:336] is the sub-list for extension extendee
-	0,   // [0:336] is the sub-list for field type_name
+	238, // 230: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
+	4,   // 231: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	239, // 232: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
+	4,   // 233: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 234: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	132, // 235: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 236: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 237: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 238: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	137, // 239: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 240: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 241: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 242: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	141, // 243: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 244: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 245: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	143, // 246: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	144, // 247: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 248: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 249: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 250: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	147, // 251: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	224, // 252: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 253: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 254: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 255: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	137, // 256: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 257: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	232, // 258: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 259: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 260: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 261: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 262: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 263: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	155, // 264: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	232, // 265: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	45,  // 266: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	232, // 267: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 268: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	240, // 269: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	47,  // 270: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 271: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 272: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 273: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 274: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 275: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 276: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 277: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 278: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 279: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 280: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	178, // 281: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 282: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 283: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 284: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 285: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	182, // 286: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 287: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 288: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 289: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 290: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	185, // 291: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	188, // 292: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	140, // 293: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	145, // 294: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	148, // 295: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	193, // 296: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 297: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 298: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	184, // 299: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 300: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 301: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 302: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 303: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	186, // 304: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	192, // 305: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	142, // 306: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	146, // 307: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	149, // 308: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	194, // 309: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 310: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 311: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 312: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 313: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	187, // 314: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	214, // 315: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 316: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	241, // 317: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 318: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	241, // 319: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 320: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 321: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	241, // 322: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 323: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 324: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	207, // 325: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 326: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 327: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 328: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	195, // 329: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 330: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	234, // 331: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	197, // 332: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	226, // 333: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 334: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 335: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 336: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	214, // 337: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	338, // [338:338] is the sub-list for method output_type
+	338, // [338:338] is the sub-list for method input_type
+	338, // [338:338] is the sub-list for extension type_name
+	338, // [338:338] is the sub-list for extension extendee
+	0,   // [0:338] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }

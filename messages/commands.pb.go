@@ -130,6 +130,7 @@ type Command struct {
 	//	*Command_NoteLicenseTime
 	//	*Command_SetQuota
 	//	*Command_RemoveQuota
+	//	*Command_SetFileLimit
 	//	*Command_RecoverCatalog
 	//	*Command_AdoptCopy
 	//	*Command_AdoptVolume
@@ -565,6 +566,15 @@ func (x *Command) GetRemoveQuota() *RemoveQuota {
 	return nil
 }
 
+func (x *Command) GetSetFileLimit() *SetFileLimit {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetFileLimit); ok {
+			return x.SetFileLimit
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRecoverCatalog() *RecoverCatalog {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_RecoverCatalog); ok {
@@ -844,6 +854,10 @@ type Command_RemoveQuota struct {
 	RemoveQuota *RemoveQuota `protobuf:"bytes,52,opt,name=remove_quota,json=removeQuota,proto3,oneof"`
 }
 
+type Command_SetFileLimit struct {
+	SetFileLimit *SetFileLimit `protobuf:"bytes,200,opt,name=set_file_limit,json=setFileLimit,proto3,oneof"`
+}
+
 type Command_RecoverCatalog struct {
 	RecoverCatalog *RecoverCatalog `protobuf:"bytes,65,opt,name=recover_catalog,json=recoverCatalog,proto3,oneof"`
 }
@@ -973,6 +987,8 @@ func (*Command_NoteLicenseTime) isCommand_Kind() {}
 func (*Command_SetQuota) isCommand_Kind() {}
 
 func (*Command_RemoveQuota) isCommand_Kind() {}
+
+func (*Command_SetFileLimit) isCommand_Kind() {}
 
 func (*Command_RecoverCatalog) isCommand_Kind() {}
 
@@ -4364,6 +4380,67 @@ func (x *RemoveQuota) GetTenant() string {
 	return ""
 }
 
+// Sets or removes the limit on the number of a tenant's files. It is independent of the limit on its bytes.
+type SetFileLimit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Remove        bool                   `protobuf:"varint,2,opt,name=remove,proto3" json:"remove,omitempty"`
+	Files         int64                  `protobuf:"varint,3,opt,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetFileLimit) Reset() {
+	*x = SetFileLimit{}
+	mi := &file_messages_commands_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetFileLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetFileLimit) ProtoMessage() {}
+
+func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
+func (*SetFileLimit) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *SetFileLimit) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SetFileLimit) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+func (x *SetFileLimit) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
 // First command of a catalog that was restored or recovered: the generation grows, and every counter jumps, so that no
 // volume, replica generation or version from before the recovery is reused. Raft ids are forgotten: the log is a new
 // one.
@@ -4381,7 +4458,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4470,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4483,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -4454,7 +4531,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4466,7 +4543,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4479,7 +4556,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -4535,7 +4612,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4547,7 +4624,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4560,7 +4637,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -4624,7 +4701,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4636,7 +4713,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4649,7 +4726,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -4683,7 +4760,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4695,7 +4772,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4735,7 +4812,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +4824,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4782,7 +4859,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x99\x1b\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xe2\x1b\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4834,7 +4911,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"setLicense\x12I\n" +
 	"\x11note_license_time\x188 \x01(\v2\x1b.tiercel.v1.NoteLicenseTimeH\x00R\x0fnoteLicenseTime\x123\n" +
 	"\tset_quota\x183 \x01(\v2\x14.tiercel.v1.SetQuotaH\x00R\bsetQuota\x12<\n" +
-	"\fremove_quota\x184 \x01(\v2\x17.tiercel.v1.RemoveQuotaH\x00R\vremoveQuota\x12E\n" +
+	"\fremove_quota\x184 \x01(\v2\x17.tiercel.v1.RemoveQuotaH\x00R\vremoveQuota\x12G\n" +
+	"\x0eset_file_limit\x18\xc8\x01 \x01(\v2\x18.tiercel.v1.SetFileLimitB\x04\xc0\xf3\x18\x06H\x00R\fsetFileLimit\x12E\n" +
 	"\x0frecover_catalog\x18A \x01(\v2\x1a.tiercel.v1.RecoverCatalogH\x00R\x0erecoverCatalog\x126\n" +
 	"\n" +
 	"adopt_copy\x18B \x01(\v2\x15.tiercel.v1.AdoptCopyH\x00R\tadoptCopy\x12<\n" +
@@ -5169,7 +5247,11 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\vlimit_bytes\x18\x02 \x01(\x03R\n" +
 	"limitBytes\"%\n" +
 	"\vRemoveQuota\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"t\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"T\n" +
+	"\fSetFileLimit\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06remove\x18\x02 \x01(\bR\x06remove\x12\x14\n" +
+	"\x05files\x18\x03 \x01(\x03R\x05files\"t\n" +
 	"\x0eRecoverCatalog\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -5214,7 +5296,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
 	(*Command)(nil),            // 1: tiercel.v1.Command
@@ -5268,29 +5350,30 @@ var file_messages_commands_proto_goTypes = []any{
 	(*NoteLicenseTime)(nil),    // 49: tiercel.v1.NoteLicenseTime
 	(*SetQuota)(nil),           // 50: tiercel.v1.SetQuota
 	(*RemoveQuota)(nil),        // 51: tiercel.v1.RemoveQuota
-	(*RecoverCatalog)(nil),     // 52: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),          // 53: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),        // 54: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),        // 55: tiercel.v1.MarkScanned
-	nil,                        // 56: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil), // 57: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),         // 58: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),         // 59: tiercel.v1.ChangeLink
-	(*SetLifecycle)(nil),       // 60: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),             // 61: tiercel.v1.SetPin
-	(*TierRow)(nil),            // 62: tiercel.v1.TierRow
-	(*Settings)(nil),           // 63: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 64: tiercel.v1.LinkStamp
-	(*Extent)(nil),             // 65: tiercel.v1.Extent
-	(VersioningState)(0),       // 66: tiercel.v1.VersioningState
-	(*WorkerRow)(nil),          // 67: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 68: tiercel.v1.Election
-	(WorkerState)(0),           // 69: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 70: tiercel.v1.StormBrake
-	(JobKind)(0),               // 71: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 72: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 73: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 74: tiercel.v1.LicenseRow
+	(*SetFileLimit)(nil),       // 52: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),     // 53: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),          // 54: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),        // 55: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),        // 56: tiercel.v1.MarkScanned
+	nil,                        // 57: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil), // 58: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),         // 59: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),         // 60: tiercel.v1.ChangeLink
+	(*SetLifecycle)(nil),       // 61: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),             // 62: tiercel.v1.SetPin
+	(*TierRow)(nil),            // 63: tiercel.v1.TierRow
+	(*Settings)(nil),           // 64: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 65: tiercel.v1.LinkStamp
+	(*Extent)(nil),             // 66: tiercel.v1.Extent
+	(VersioningState)(0),       // 67: tiercel.v1.VersioningState
+	(*WorkerRow)(nil),          // 68: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 69: tiercel.v1.Election
+	(WorkerState)(0),           // 70: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 71: tiercel.v1.StormBrake
+	(JobKind)(0),               // 72: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 73: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 74: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 75: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5328,64 +5411,65 @@ var file_messages_commands_proto_depIdxs = []int32{
 	49, // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
 	50, // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
 	51, // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	52, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	53, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	54, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	28, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	29, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	11, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	13, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	14, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	15, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	59, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	55, // 45: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	37, // 46: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	60, // 47: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	16, // 48: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	61, // 49: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	62, // 50: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	63, // 51: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	48, // 52: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	56, // 53: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 54: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	64, // 55: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	5,  // 56: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	65, // 57: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 58: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 59: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 60: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 61: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 62: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	66, // 63: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	0,  // 64: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	57, // 65: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	58, // 66: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	65, // 67: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 68: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	67, // 69: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	68, // 70: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	69, // 71: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	69, // 72: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	70, // 73: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 74: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 75: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	65, // 76: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	65, // 77: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	39, // 78: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	65, // 79: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	65, // 80: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	71, // 81: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	72, // 82: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	73, // 83: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	63, // 84: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	62, // 85: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	74, // 86: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 87: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	52, // 35: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	53, // 36: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	54, // 37: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	55, // 38: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	28, // 39: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	29, // 40: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	11, // 41: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	13, // 42: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	14, // 43: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	15, // 44: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	60, // 45: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	56, // 46: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	37, // 47: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	61, // 48: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	16, // 49: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	62, // 50: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	63, // 51: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	64, // 52: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	48, // 53: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	57, // 54: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 55: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	65, // 56: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	5,  // 57: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	66, // 58: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 59: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 60: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 61: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 62: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 63: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	67, // 64: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	0,  // 65: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	58, // 66: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	59, // 67: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	66, // 68: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 69: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	68, // 70: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	69, // 71: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	70, // 72: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	70, // 73: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	71, // 74: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 75: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 76: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	66, // 77: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	66, // 78: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	39, // 79: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	66, // 80: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	66, // 81: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	72, // 82: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	73, // 83: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	74, // 84: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	64, // 85: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	63, // 86: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	75, // 87: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 88: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	89, // [89:89] is the sub-list for method output_type
+	89, // [89:89] is the sub-list for method input_type
+	89, // [89:89] is the sub-list for extension type_name
+	89, // [89:89] is the sub-list for extension extendee
+	0,  // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5435,6 +5519,7 @@ func file_messages_commands_proto_init() {
 		(*Command_NoteLicenseTime)(nil),
 		(*Command_SetQuota)(nil),
 		(*Command_RemoveQuota)(nil),
+		(*Command_SetFileLimit)(nil),
 		(*Command_RecoverCatalog)(nil),
 		(*Command_AdoptCopy)(nil),
 		(*Command_AdoptVolume)(nil),
@@ -5458,7 +5543,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -412,11 +412,12 @@ type FileRow struct {
 	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
 	// On the clock of ExpiryRow: when it was stored at its path, or of an old version when it was replaced. 0: before
 	// cluster version 5.
-	AgesFromMs    uint64     `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
-	LinkStamp     *LinkStamp `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`           // empty: no link has seen this version
-	ChargedBytes  uint64     `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AgesFromMs       uint64     `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
+	LinkStamp        *LinkStamp `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`                         // empty: no link has seen this version
+	ChargedMetaBytes uint64     `protobuf:"varint,52,opt,name=charged_meta_bytes,json=chargedMetaBytes,proto3" json:"charged_meta_bytes,omitempty"` // charged to the quota for meta. 0 if it was written before cluster version 6
+	ChargedBytes     uint64     `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"`               // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *FileRow) Reset() {
@@ -580,6 +581,13 @@ func (x *FileRow) GetLinkStamp() *LinkStamp {
 		return x.LinkStamp
 	}
 	return nil
+}
+
+func (x *FileRow) GetChargedMetaBytes() uint64 {
+	if x != nil {
+		return x.ChargedMetaBytes
+	}
+	return 0
 }
 
 func (x *FileRow) GetChargedBytes() uint64 {
@@ -1123,6 +1131,7 @@ type TenantRow struct {
 	IdempotencyKeys      uint64                 `protobuf:"varint,5,opt,name=idempotency_keys,json=idempotencyKeys,proto3" json:"idempotency_keys,omitempty"`
 	BatchKeys            uint64                 `protobuf:"varint,7,opt,name=batch_keys,json=batchKeys,proto3" json:"batch_keys,omitempty"`                                       // how many of idempotency_keys belong to items of batches
 	VersionClock         *VersionClock          `protobuf:"bytes,6,opt,name=version_clock,json=versionClock,proto3" json:"version_clock,omitempty"`                               // empty: it never had versioning
+	FileLimit            *FileLimit             `protobuf:"bytes,8,opt,name=file_limit,json=fileLimit,proto3" json:"file_limit,omitempty"`                                        // empty: none
 	UsedWhenLimitedBytes int64                  `protobuf:"varint,51,opt,name=used_when_limited_bytes,json=usedWhenLimitedBytes,proto3" json:"used_when_limited_bytes,omitempty"` // usage when the limit was set; usage never exceeds both this and the limit
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
@@ -1207,9 +1216,69 @@ func (x *TenantRow) GetVersionClock() *VersionClock {
 	return nil
 }
 
+func (x *TenantRow) GetFileLimit() *FileLimit {
+	if x != nil {
+		return x.FileLimit
+	}
+	return nil
+}
+
 func (x *TenantRow) GetUsedWhenLimitedBytes() int64 {
 	if x != nil {
 		return x.UsedWhenLimitedBytes
+	}
+	return 0
+}
+
+// Limits TenantRow.files, which counts every file row: also old versions, delete markers, parts and records.
+type FileLimit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         int64                  `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
+	FilesWhenSet  int64                  `protobuf:"varint,2,opt,name=files_when_set,json=filesWhenSet,proto3" json:"files_when_set,omitempty"` // the tenant's files when the limit was set
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileLimit) Reset() {
+	*x = FileLimit{}
+	mi := &file_messages_rows_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileLimit) ProtoMessage() {}
+
+func (x *FileLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileLimit.ProtoReflect.Descriptor instead.
+func (*FileLimit) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *FileLimit) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *FileLimit) GetFilesWhenSet() int64 {
+	if x != nil {
+		return x.FilesWhenSet
 	}
 	return 0
 }
@@ -1228,7 +1297,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1240,7 +1309,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1253,7 +1322,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -1295,7 +1364,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1376,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1389,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -1353,7 +1422,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1434,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1447,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -1420,7 +1489,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1501,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1514,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -1485,7 +1554,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1566,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1579,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1610,7 +1679,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1691,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1704,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1676,7 +1745,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1757,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1770,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1732,7 +1801,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1813,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1826,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1810,7 +1879,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1891,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1904,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -1906,7 +1975,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +1987,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2000,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -2061,7 +2130,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2142,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2155,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -2172,7 +2241,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2253,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2266,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2385,7 +2454,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2466,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2479,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2455,7 +2524,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2536,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2549,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2605,7 +2674,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2686,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2699,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2677,7 +2746,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2758,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2771,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -2866,7 +2935,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2947,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +2960,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3032,7 +3101,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3113,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3126,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -3094,7 +3163,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3175,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3119,7 +3188,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3165,7 +3234,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3246,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3259,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3264,7 +3333,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3345,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3358,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3393,7 +3462,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3405,7 +3474,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3515,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3527,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3540,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -3510,7 +3579,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\x8f\x06\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xbd\x06\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3535,7 +3604,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\fages_from_ms\x18\x11 \x01(\x04R\n" +
 	"agesFromMs\x124\n" +
 	"\n" +
-	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12#\n" +
+	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12,\n" +
+	"\x12charged_meta_bytes\x184 \x01(\x04R\x10chargedMetaBytes\x12#\n" +
 	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -3603,7 +3673,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
-	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xbb\x02\n" +
+	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xf1\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -3614,8 +3684,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x12\x1d\n" +
 	"\n" +
 	"batch_keys\x18\a \x01(\x04R\tbatchKeys\x12=\n" +
-	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x125\n" +
-	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"\x98\x01\n" +
+	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x124\n" +
+	"\n" +
+	"file_limit\x18\b \x01(\v2\x15.tiercel.v1.FileLimitR\tfileLimit\x125\n" +
+	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"G\n" +
+	"\tFileLimit\x12\x14\n" +
+	"\x05files\x18\x01 \x01(\x03R\x05files\x12$\n" +
+	"\x0efiles_when_set\x18\x02 \x01(\x03R\ffilesWhenSet\"\x98\x01\n" +
 	"\fVersionClock\x12!\n" +
 	"\fnewest_stamp\x18\x01 \x01(\x04R\vnewestStamp\x12\x1d\n" +
 	"\n" +
@@ -3926,7 +4001,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -3941,76 +4016,78 @@ var file_messages_rows_proto_goTypes = []any{
 	(*LostRange)(nil),        // 10: tiercel.v1.LostRange
 	(*VolumeRow)(nil),        // 11: tiercel.v1.VolumeRow
 	(*TenantRow)(nil),        // 12: tiercel.v1.TenantRow
-	(*VersionClock)(nil),     // 13: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),        // 14: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),    // 15: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),       // 16: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),        // 17: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 18: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 19: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 20: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 21: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 22: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 23: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 24: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 25: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 26: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 27: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 28: tiercel.v1.Settings
-	(*JobRow)(nil),           // 29: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 30: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 31: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 32: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 33: tiercel.v1.CommandResult
-	nil,                      // 34: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),   // 35: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),   // 36: tiercel.v1.ExpiredRow.Gap
-	nil,                      // 37: tiercel.v1.CommandResult.DetailsEntry
-	(*LifecycleTotals)(nil),  // 38: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),        // 39: tiercel.v1.BackupPin
+	(*FileLimit)(nil),        // 13: tiercel.v1.FileLimit
+	(*VersionClock)(nil),     // 14: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),        // 15: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),    // 16: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),       // 17: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),        // 18: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 19: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 20: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 21: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 22: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 23: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 24: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 25: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 26: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 27: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 28: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 29: tiercel.v1.Settings
+	(*JobRow)(nil),           // 30: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 31: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 32: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 33: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 34: tiercel.v1.CommandResult
+	nil,                      // 35: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),   // 36: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),   // 37: tiercel.v1.ExpiredRow.Gap
+	nil,                      // 38: tiercel.v1.CommandResult.DetailsEntry
+	(*LifecycleTotals)(nil),  // 39: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),        // 40: tiercel.v1.BackupPin
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	34, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	35, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	7,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	35, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	36, // 3: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	5,  // 4: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 5: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	9,  // 6: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	10, // 7: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	27, // 8: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	27, // 9: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	13, // 10: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	14, // 11: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 12: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	36, // 13: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	14, // 14: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	38, // 15: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	38, // 16: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	19, // 17: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	33, // 18: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	33, // 19: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 20: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	23, // 21: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 22: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 23: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	32, // 24: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	31, // 25: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	28, // 26: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	26, // 27: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	27, // 28: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	25, // 29: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	27, // 30: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	39, // 31: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 32: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 33: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	30, // 34: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	37, // 35: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	28, // 8: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	28, // 9: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	14, // 10: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	13, // 11: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	15, // 12: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 13: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	37, // 14: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	15, // 15: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	39, // 16: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	39, // 17: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	20, // 18: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	34, // 19: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	34, // 20: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 21: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	24, // 22: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 23: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 24: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	33, // 25: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	32, // 26: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	29, // 27: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	27, // 28: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	28, // 29: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	26, // 30: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	28, // 31: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	40, // 32: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 33: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 34: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	31, // 35: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	38, // 36: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4027,7 +4104,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

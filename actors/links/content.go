@@ -186,9 +186,13 @@ func (s *Service) store(
 	var puts []*messages.Put
 	var outcomes, written []*messages.LinkPiece
 	for _, p := range pieces {
-		file, outcome := link.Attributes(ref.Tenant, p.Entry), &messages.LinkPiece{Error: p.Error}
+		entry, err := imported(p.Entry)
+		if err != nil {
+			return nil, err
+		}
+		file, outcome := link.Attributes(ref.Tenant, entry), &messages.LinkPiece{Error: p.Error}
 		if p.Part {
-			file = newUpload(ref, p.Entry).part(p.Offset, p.Length, p.Crc32C)
+			file = s.upload(ref, p.Entry).part(p.Offset, p.Length, p.Crc32C)
 		}
 		switch outcomes = append(outcomes, outcome); {
 		case p.Error != "":

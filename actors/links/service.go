@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -26,9 +27,7 @@ type Cluster interface {
 	ReadAt(ctx context.Context, tenant, path string, row *messages.FileRow, from uint64, buf []byte) error
 	Pin(ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent) (model.Pin, error)
 	PutGroup(ctx context.Context, puts []*messages.Put) ([]*messages.PutReply, error)
-	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
-	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
-	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
+	multipart.Store
 }
 
 // Env provides time, concurrency and randomness: real in a server, virtual in the simulator.

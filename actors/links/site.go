@@ -40,9 +40,7 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 	case *messages.LinkCall_Query:
 		answer.Page, err = s.cfg.Cluster.ReadLink(ctx, call.Ref, k.Query, false)
 	case *messages.LinkCall_Change:
-		var result *messages.CommandResult
-		result, err = s.cfg.Cluster.ChangeLink(ctx, &messages.ChangeLink{Ref: call.Ref, Kind: k.Change.GetKind()})
-		answer.Verdicts = result.GetVerdicts()
+		answer.Verdicts, err = s.change(ctx, call.Ref, k.Change)
 	case *messages.LinkCall_Fetch:
 		if err = checkPieces(call.Ref, k.Fetch.GetPieces()...); err == nil {
 			answer.Pieces, err = s.read(ctx, call.Ref, k.Fetch.GetPieces(), false)
@@ -66,6 +64,16 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 		return nil, err
 	}
 	return answer, nil
+}
+
+// change applies a change to this cluster's end of a link, and returns the verdicts on an offer.
+func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messages.ChangeLink) ([]byte, error) {
+	change, err := importedChange(ref, sent)
+	if err != nil {
+		return nil, err
+	}
+	result, err := s.cfg.Cluster.ChangeLink(ctx, change)
+	return result.GetVerdicts(), err
 }
 
 // checkPieces refuses pieces that are not within a stamped file of the link, or too many.

@@ -3,6 +3,9 @@ package links
 import (
 	"context"
 	"hash/crc32"
+	"maps"
+	"math"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -21,7 +24,8 @@ type oneLink struct {
 	parts   []*messages.ListedFile
 	refusal error // of every put
 	changes []*messages.ChangeLink
-	touched []string // paths that were put or deleted
+	files   []*messages.FileAttributes // that were put
+	touched []string                   // paths that were put or deleted
 }
 
 func (c *oneLink) ReadLink(
@@ -50,7 +54,7 @@ func (c *oneLink) ChangeLink(_ context.Context, change *messages.ChangeLink) (*m
 
 func (c *oneLink) PutGroup(_ context.Context, puts []*messages.Put) (replies []*messages.PutReply, _ error) {
 	for _, put := range puts {
-		c.touched = append(c.touched, put.File.Path)
+		c.touched, c.files = append(c.touched, put.File.Path), append(c.files, put.File)
 		replies = append(replies, &messages.PutReply{Error: messages.FromError(c.refusal)})
 	}
 	return replies, nil
@@ -61,7 +65,11 @@ func (c *oneLink) Delete(_ context.Context, _, path string, _ *messages.Conditio
 	return &messages.CommandResult{}, nil
 }
 
-func (c *oneLink) List(context.Context, *messages.List) (*messages.ListReply, error) {
+func (c *oneLink) List(_ context.Context, m *messages.List) (*messages.ListReply, error) {
+	if strings.HasPrefix(m.Prefix, model.UploadsDir) {
+		record := &messages.ListedFile{Path: m.Prefix, Row: &messages.FileRow{Version: 1}}
+		return &messages.ListReply{Files: []*messages.ListedFile{record}}, nil
+	}
 	return &messages.ListReply{Files: c.parts}, nil
 }
 
@@ -159,10 +167,51 @@ func TestServe_ReportsEachPieceThatItDidNotStore(t *testing.T) {
 
 func TestServe_RemovesPartsThatDoNotMatchTheChecksumOfTheirFile(t *testing.T) {
 	entry := onlyPart(7, "/m/f").Entry
-	path := newUpload(refOf(served), entry).part(0, 0, 0).Path
+	path := New(Config{Env: sequential{}}).upload(refOf(served), entry).part(0, 0, 0).Path
 	c := &oneLink{parts: []*messages.ListedFile{{Path: path, Row: &messages.FileRow{SizeBytes: 3, Crc32C: 1}}}}
 	_, err := c.serve(t, 7, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: entry}})
 	assert.ErrorContains(t, err, "damaged")
 	assert.Empty(t, c.commands)
 	assert.Contains(t, c.touched, path)
+}
+
+func TestServe_StoresOnlyAttributesThatAClientCouldHaveStored(t *testing.T) {
+	c, piece := &oneLink{}, onlyPart(7, "/m/f")
+	row := piece.Entry.Row
+	row.ContentType, row.ModifiedUnixMs = "text/html\r\nA: b", math.MaxInt64
+	good := map[string]string{"user": "1", ":expires": "0", "/etag": "00"}
+	row.Meta = map[string]string{":content-security-policy": "x", "a b": "c", "nul": "\x00", "/redirect": "\r\nA: b"}
+	maps.Copy(row.Meta, good)
+	path := New(Config{Env: sequential{}}).upload(refOf(served), piece.Entry).part(0, 0, 0).Path
+	piece.Part, c.parts = false, []*messages.ListedFile{{Path: path, Row: row}}
+	offer := &messages.LinkEntries{Entries: []*messages.LinkEntry{piece.Entry}}
+	for _, call := range []*messages.LinkCall{
+		storeCall(piece), {Kind: &messages.LinkCall_Finish{Finish: piece.Entry}},
+		changeCall(&messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: offer}}),
+	} {
+		_, err := c.serve(t, 7, call)
+		require.NoError(t, err)
+	}
+	for way, file := range map[string]*messages.FileAttributes{
+		"whole": c.files[0], "in parts": c.commands[0].File,
+		"offered": link.Attributes("t", c.changes[0].GetOffer().Entries[0]),
+	} {
+		assert.Equal(t, good, file.Meta, way)
+		assert.Empty(t, file.ContentType, way)
+		assert.EqualValues(t, lastUnixMs, file.ModifiedUnixMs, way)
+	}
+}
+
+func TestServe_WritesNoRecordsEvenIfTheLinkHasAllFiles(t *testing.T) {
+	defer func(prefixes []string) { served.Scope.Prefixes = prefixes }(served.Scope.Prefixes)
+	served.Scope.Prefixes = []string{"/"}
+	for _, path := range []string{"/.s3/buckets/b", model.UploadsDir + "up00", model.PartsDir + "up00/00001"} {
+		c, whole := &oneLink{}, onlyPart(7, path)
+		whole.Part = false
+		for _, piece := range []*messages.LinkPiece{whole, onlyPart(7, path)} {
+			_, err := c.serve(t, 7, storeCall(piece))
+			assert.Error(t, err, path)
+		}
+		assert.Empty(t, c.touched, path)
+	}
 }

@@ -101,6 +101,12 @@ func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
 		} else if !t.Row.Limited && now.GetLimited() {
 			r.named = append(r.named, fmt.Sprintf("tenant %s had no limit", t.Name))
 		}
+		was, now := t.Row.FileLimit, limits[t.Name].GetFileLimit()
+		if was != nil && (now == nil || now.Files != was.Files) {
+			r.named = append(r.named, fmt.Sprintf("tenant %s had a limit of %d files", t.Name, was.Files))
+		} else if was == nil && now != nil {
+			r.named = append(r.named, fmt.Sprintf("tenant %s had no file limit", t.Name))
+		}
 		if t.Row.VersionClock.GetEditedAt() >= r.part.From {
 			r.named = append(r.named,
 				fmt.Sprintf("tenant %s changed versioning rules or deleted versions; look at `tiercel versioning`",

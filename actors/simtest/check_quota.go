@@ -22,9 +22,17 @@ func (s *story) checkQuotaRows(h *host) {
 	for _, name := range h.catalog.Limited() {
 		row, _ := h.catalog.Tenant(name)
 		s.count("state looked at with a limit")
-		if row.UsedBytes > max(row.LimitBytes, row.UsedWhenLimitedBytes) {
+		if row.Limited && row.UsedBytes > max(row.LimitBytes, row.UsedWhenLimitedBytes) {
 			s.violate("tenant %s uses %d bytes of %d at index %d (%d when that was set)", name, row.UsedBytes,
 				row.LimitBytes, place.index, row.UsedWhenLimitedBytes)
+		}
+		most := max(row.FileLimit.GetFiles(), row.FileLimit.GetFilesWhenSet())
+		if row.VersionClock != nil {
+			most *= 2 // each file can add a delete marker
+		}
+		if row.FileLimit != nil && row.Files > most {
+			s.violate("tenant %s has %d files at index %d, above its limit %v", name, row.Files, place.index,
+				row.FileLimit)
 		}
 	}
 	for _, d := range h.catalog.Miscounted() {
@@ -50,6 +58,11 @@ func (s *story) scheduleQuotas(horizon time.Duration) {
 				s.sendRequest(&messages.ChangeQuota{Header: s.header(), Tenant: clientTenant, Remove: true})
 			case draw == 1:
 				s.sendRequest(&messages.VerifyQuotas{Header: s.header()})
+			case draw == 2:
+				files := &messages.SetFileLimit{Tenant: clientTenant, Files: limit / 1000, Remove: limit%4 == 0}
+				s.sendRequest(&messages.ChangeQuota{
+					Header: s.header(), Tenant: clientTenant, LimitBytes: -1, Files: files,
+				})
 			default:
 				s.sendRequest(&messages.ChangeQuota{Header: s.header(), Tenant: clientTenant, LimitBytes: limit})
 			}

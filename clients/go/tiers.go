@@ -37,9 +37,13 @@ func (c *Client) Quotas(ctx context.Context, tenant, cursor string) (api.QuotaLi
 
 // SetQuota sets a tenant's limit in bytes, or removes it if limitBytes is nil. It returns the tenant's limit and usage.
 func (c *Client) SetQuota(ctx context.Context, tenant string, limitBytes *int64) (api.Quota, error) {
+	return c.ChangeQuota(ctx, api.QuotaChange{Tenant: tenant, LimitBytes: &limitBytes})
+}
+
+// ChangeQuota sets or removes a tenant's limits on bytes and on files. It returns the tenant's limits and usage.
+func (c *Client) ChangeQuota(ctx context.Context, change api.QuotaChange) (api.Quota, error) {
 	return doJSON[api.Quota](ctx, c, order{
-		op: "quota " + tenant, method: http.MethodPost, path: "/quotas",
-		body: api.QuotaChange{Tenant: tenant, LimitBytes: limitBytes},
+		op: "quota " + change.Tenant, method: http.MethodPost, path: "/quotas", body: change,
 	})
 }
 

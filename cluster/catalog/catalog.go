@@ -297,6 +297,8 @@ func (c *Catalog) dispatchOperator(e entry) *messages.CommandResult {
 		return c.setQuota(e, k.SetQuota)
 	case *messages.Command_RemoveQuota:
 		return c.removeQuota(e, k.RemoveQuota)
+	case *messages.Command_SetFileLimit:
+		return c.setFileLimit(e, k.SetFileLimit)
 	case *messages.Command_SetLicense:
 		return c.setLicense(e, k.SetLicense)
 	case *messages.Command_NoteLicenseTime:

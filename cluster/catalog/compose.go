@@ -28,12 +28,15 @@ func (c *Catalog) composeFile(e entry, compose *messages.ComposeFile) *messages.
 		return refused
 	}
 	key := fileKey(file.Tenant, file.Path)
-	old, itself, freed := c.fileAt(key), false, int64(0)
+	old, itself, freed := c.fileAt(key), false, quota.Usage{}
+	if c.since(6) {
+		freed = quota.Charged(c.endedUpload(file))
+	}
 	for _, p := range parts {
 		if p.key == key {
 			itself = true
 		} else {
-			freed += quota.Charged(p.row)
+			freed = freed.Plus(quota.Charged(p.row))
 		}
 	}
 	if refused := c.checkReplace(file, old, freed); refused != nil {
@@ -62,13 +65,18 @@ func (c *Catalog) composeFile(e entry, compose *messages.ComposeFile) *messages.
 // endUpload removes the record of the multipart upload that a file completes. A second complete, an abort and a late
 // part all find it gone.
 func (c *Catalog) endUpload(file *messages.FileAttributes) {
+	if row := c.endedUpload(file); row != nil {
+		c.dropRow(file.Tenant, file.Conditions.Source, row)
+	}
+}
+
+// endedUpload returns the record that endUpload removes, or nil.
+func (c *Catalog) endedUpload(file *messages.FileAttributes) *messages.FileRow {
 	record := file.Conditions.GetSource()
 	if !c.since(3) || !strings.HasPrefix(record, model.UploadsDir) || record == file.Path {
-		return
+		return nil
 	}
-	if row := c.fileAt(fileKey(file.Tenant, record)); row != nil {
-		c.dropRow(file.Tenant, record, row)
-	}
+	return c.fileAt(fileKey(file.Tenant, record))
 }
 
 // composeParts returns the files that a command names, or refuses it if they cannot form the described file.

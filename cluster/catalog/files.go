@@ -44,7 +44,7 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 	}
 	key := fileKey(file.Tenant, file.Path)
 	old := c.fileAt(key)
-	if refused := c.checkReplace(file, old, 0); refused != nil {
+	if refused := c.checkReplace(file, old, quota.Usage{}); refused != nil {
 		return refused
 	}
 	if put.Shares != nil {
@@ -95,6 +95,11 @@ func (c *Catalog) deleteFile(e entry, del *messages.DeleteFile) *messages.Comman
 		return refused
 	}
 	if c.ruleFor(del.Tenant, del.Path) != nil && (old != nil || del.Conditions.GetMarkMissing()) {
+		if old == nil { // a file can always be deleted, but other markers could be added without end
+			if refused := c.checkQuota(del.Tenant, quota.Usage{Files: 1}); refused != nil {
+				return refused
+			}
+		}
 		return c.markDeleted(e, del.Tenant, del.Path, old)
 	}
 	if old == nil {
@@ -149,9 +154,9 @@ func (c *Catalog) moveFile(e entry, move *messages.MoveFile) *messages.CommandRe
 }
 
 // checkReplace checks the conditions and the quota of a write that replaces old. freed is what the command frees by
-// removing other files, in bytes as charged.
+// removing other files.
 func (c *Catalog) checkReplace(
-	file *messages.FileAttributes, old *messages.FileRow, freed int64,
+	file *messages.FileAttributes, old *messages.FileRow, freed quota.Usage,
 ) *messages.CommandResult {
 	if refused := checkConditions(file.Conditions, old); refused != nil {
 		return refused
@@ -165,22 +170,14 @@ func (c *Catalog) checkReplace(
 	if refused := c.checkRequestedTier(file); refused != nil {
 		return refused
 	}
-	if sameContent(file, old) {
-		freed += quota.Charged(old)
-	} else {
-		freed += c.freedBy(file.Tenant, file.Path, old)
+	more := c.chargeFor(file).Minus(freed)
+	switch {
+	case !sameContent(file, old):
+		return c.checkQuota(file.Tenant, more.Minus(c.freedBy(file.Tenant, file.Path, old)))
+	case file.LinkStamp == nil: // the metadata stays, and so does its charge
+		more.Bytes += int64(old.ChargedMetaBytes) - quota.ChargeMeta(c.cluster, file.Meta)
 	}
-	return c.checkQuota(file.Tenant, quota.Charge(c.cluster, file.Tier, file.SizeBytes)-freed)
-}
-
-// checkQuota refuses to raise a tenant's usage above its limit.
-func (c *Catalog) checkQuota(name string, more int64) *messages.CommandResult {
-	t := c.tenants[name]
-	if t == nil || quota.Fits(t.row, more) {
-		return nil
-	}
-	return refuse("quota", "tenant", name, "limit_bytes", signed(t.row.LimitBytes),
-		"used_bytes", signed(t.row.UsedBytes), "asked_bytes", signed(more))
+	return c.checkQuota(file.Tenant, more.Minus(quota.Charged(old)))
 }
 
 // newRow returns a row with the file's attributes. The next call uses the same memory.
@@ -192,6 +189,7 @@ func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileR
 	if charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
 		row.ChargedBytes = uint64(charge)
 	}
+	c.chargeMeta(row)
 	row.ModifiedUnixMs = file.ModifiedUnixMs
 	if row.ModifiedUnixMs == 0 {
 		row.ModifiedUnixMs = e.cmd.ProposedUnixMs
@@ -204,7 +202,8 @@ func (c *Catalog) replaceFile(
 	e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
 ) *messages.CommandResult {
 	if sameContent(file, old) && file.LinkStamp == nil {
-		row.Meta = old.Meta // its tags may have changed while the content was copied
+		// its tags may have changed while the content was copied
+		row.Meta, row.ChargedMetaBytes = old.Meta, old.ChargedMetaBytes
 	}
 	if sameContent(file, old) && c.since(upgrade.Pins) {
 		row.AgesFromMs = old.AgesFromMs
@@ -240,7 +239,7 @@ func (c *Catalog) setFile(
 func (c *Catalog) charge(name string, row, old *messages.FileRow) {
 	cached := c.tenantOf(name)
 	t := cached.row
-	t.UsedBytes += quota.Charged(row) - quota.Charged(old)
+	t.UsedBytes += quota.Charged(row).Bytes - quota.Charged(old).Bytes
 	if row != nil {
 		t.Files++
 		c.useOf(name).add(row.Tier, 1, int64(row.SizeBytes))

@@ -42,7 +42,7 @@ func TestPutFile_StoresTheRowAndAccountsForIt(t *testing.T) {
 	assert.Equal(t, uint32(1), row.TierAsked)
 	assert.Len(t, row.Extents, 2)
 	bytes, files := r.used()
-	assert.Equal(t, []int64{30, 1}, []int64{bytes, files})
+	assert.Equal(t, []int64{32, 1}, []int64{bytes, files}, "content and metadata")
 	assert.Equal(t, int64(110), r.volume(1).LiveBytes)
 	assert.Equal(t, uint64(110), r.volume(1).CommittedEnd)
 

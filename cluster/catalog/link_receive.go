@@ -24,9 +24,9 @@ func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.
 	incoming := &messages.LinkEntry{Stamp: file.LinkStamp, Row: &messages.FileRow{
 		SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, ModifiedUnixMs: file.ModifiedUnixMs,
 	}}
-	charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes)
+	charge := c.chargeFor(file)
 	if e.cmd.GetComposeFile() != nil {
-		charge = 0 // its parts count already
+		charge = quota.Usage{Bytes: quota.ChargeMeta(c.cluster, file.Meta)} // its parts count already
 	}
 	if refused := c.checkRoom(l, incoming, local, charge); refused != nil {
 		return refused
@@ -42,15 +42,17 @@ func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.
 func extraManifest(e entry, n int) uint64 { return 1<<63 | e.index<<12 | uint64(n) }
 
 // checkRoom refuses an incoming change that does not fit the quota, together with the file that it must keep.
-func (c *Catalog) checkRoom(l *linkEnd, incoming, local *messages.LinkEntry, charge int64) *messages.CommandResult {
+func (c *Catalog) checkRoom(
+	l *linkEnd, incoming, local *messages.LinkEntry, charge quota.Usage,
+) *messages.CommandResult {
 	if link.HasContent(local.Row, incoming) &&
 		link.SameVersion(local.Row, incoming.Stamp, incoming.Row.ModifiedUnixMs) {
-		return c.checkQuota(l.row.Scope.Tenant, charge-quota.Charged(local.Row))
+		return c.checkQuota(l.row.Scope.Tenant, charge.Minus(quota.Charged(local.Row)))
 	}
 	if link.Conflicts(incoming, local) {
-		charge += quota.Charged(local.Row)
+		charge = charge.Plus(quota.Charged(local.Row))
 	}
-	return c.checkQuota(l.row.Scope.Tenant, charge-c.freedBy(l.row.Scope.Tenant, local.Path, local.Row))
+	return c.checkQuota(l.row.Scope.Tenant, charge.Minus(c.freedBy(l.row.Scope.Tenant, local.Path, local.Row)))
 }
 
 // received completes an incoming change that has replaced the local state. It keeps the loser of a conflict, whose
@@ -127,9 +129,9 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 	case has && source == local:
 		verdict = messages.LinkVerdict_LINK_REUSE
 	}
-	var charge int64
+	var charge quota.Usage
 	if in.Row != nil {
-		charge = quota.Charge(c.cluster, in.Row.Tier, in.Row.SizeBytes)
+		charge = c.chargeFor(link.Attributes(tenant, in))
 	}
 	if verdict != messages.LinkVerdict_LINK_DONE {
 		return c.awaitContent(l, in, local, charge, verdict)
@@ -139,7 +141,7 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 		link.ValidStamp(removal.Stamp, l.row.Scope.Id) &&
 		link.Replaces(removal.Stamp, source) && !link.Conflicts(removal, source)
 	if moves {
-		charge -= c.freedBy(tenant, source.Path, source.Row)
+		charge = charge.Minus(c.freedBy(tenant, source.Path, source.Row))
 	}
 	if c.checkRoom(l, in, local, charge) != nil {
 		return messages.LinkVerdict_LINK_NO_QUOTA
@@ -168,11 +170,11 @@ const maxWholeBytes = 4 << 20
 // awaitContent returns the verdict if the quota has room for a file that must be sent. Its parts need that room beside
 // the file that they will replace. The parts of a file that cannot fit are dropped, or they would hold up all others.
 func (c *Catalog) awaitContent(
-	l *linkEnd, in, local *messages.LinkEntry, charge int64, verdict messages.LinkVerdict,
+	l *linkEnd, in, local *messages.LinkEntry, charge quota.Usage, verdict messages.LinkVerdict,
 ) messages.LinkVerdict {
 	parts := c.arriving(l, in.Path)
 	for _, part := range parts {
-		charge -= quota.Charged(part.Row)
+		charge = charge.Minus(quota.Charged(part.Row))
 	}
 	inParts := len(parts) > 0 || in.Row.SizeBytes > maxWholeBytes
 	if len(parts) > model.MaxListLimit || // not all of them were counted

@@ -55,6 +55,15 @@ func (c *Catalog) linkOver(tenant, path string) *linkEnd {
 	return c.findLink(func(s *messages.LinkScope) bool { return link.Covers(s, tenant, path) })
 }
 
+func (c *Catalog) linksOf(tenant string) (n int) {
+	for _, l := range c.links {
+		if l.row.Scope.Tenant == tenant {
+			n++
+		}
+	}
+	return n
+}
+
 // linkOrigin returns the origin of the changes that are made now.
 func (c *Catalog) linkOrigin() uint64 {
 	if c.origin.of != c.cluster {
@@ -157,6 +166,8 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 		c.removeLink(old)
 	case len(c.links) >= link.MaxLinks:
 		return refuse("links_full", "links", strconv.Itoa(link.MaxLinks))
+	case c.since(6) && c.linksOf(scope.Tenant) >= link.MaxLinksPerTenant:
+		return refuse("tenant_links_full", "tenant", scope.Tenant, "links", strconv.Itoa(c.linksOf(scope.Tenant)))
 	}
 	l := &linkEnd{row: &messages.LinkRow{
 		Scope: scope, Peer: asked.Peer, Dial: asked.Dial, Report: &messages.LinkReport{AtUnixMs: e.cmd.ProposedUnixMs},

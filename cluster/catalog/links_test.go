@@ -342,7 +342,7 @@ func TestLink_TagsMakeNoVersionAndUndoNoWrite(t *testing.T) {
 		a.mustDo(dated(unixMs, cmd))
 		ship(a, b)
 	}
-	b.limit(10)
+	b.limit(18) // the content once, and the tags
 	tag(2000, "k=1")
 	assert.Equal(t, []string{"/m/f=10"}, b.versions())
 	assert.Equal(t, "k=1", b.c.Version("default", "/m/f", 0).Meta["/tags"])

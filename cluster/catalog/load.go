@@ -118,7 +118,7 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		row := &messages.TenantRow{}
 		c.decode(prefix+rest, value, row)
 		c.tenants[rest] = &tenant{name: rest, row: row}
-		if row.Limited {
+		if row.Limited || row.FileLimit != nil {
 			c.limited[rest] = true
 		}
 	case prefixVolume:

@@ -211,8 +211,12 @@ func (c *Catalog) putFound(e entry, put *messages.PutFile) *messages.CommandResu
 	row := c.newRow(e, file)
 	row.Extents = put.Extents
 	res := c.replaceFile(e, file, key, nil, row)
-	if t := c.tenantOf(file.Tenant).row; t.Limited && t.UsedBytes > t.LimitBytes {
+	t := c.tenantOf(file.Tenant).row
+	if t.Limited && t.UsedBytes > t.LimitBytes {
 		t.UsedWhenLimitedBytes = max(t.UsedWhenLimitedBytes, t.UsedBytes)
+	}
+	if limit := t.FileLimit; limit != nil && t.Files > limit.Files {
+		limit.FilesWhenSet = max(limit.FilesWhenSet, t.Files)
 	}
 	return res
 }

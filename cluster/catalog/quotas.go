@@ -18,16 +18,8 @@ import (
 // removed. A limit below the present usage removes nothing: only writes that raise the usage are refused.
 func (c *Catalog) setQuota(e entry, set *messages.SetQuota) *messages.CommandResult {
 	name := set.GetTenant()
-	switch {
-	case model.CheckTenant(name) != nil:
-		return refuse("bad_tenant")
-	case set.LimitBytes < 0:
-		return badField("limit_bytes")
-	case !c.limited[name] && len(c.limited) >= MaxLimitedTenants:
-		return refuse("quotas_full", "tenants", strconv.Itoa(len(c.limited)))
-	}
-	if d := c.grant().Deny(license.Quotas); d != nil {
-		return c.unlicensed(d)
+	if refused := c.checkLimit(name, "limit_bytes", set.GetLimitBytes()); refused != nil {
+		return refused
 	}
 	row := c.tenantOf(name).row
 	row.Limited, row.LimitBytes, row.UsedWhenLimitedBytes = true, set.LimitBytes, row.UsedBytes
@@ -36,18 +28,59 @@ func (c *Catalog) setQuota(e entry, set *messages.SetQuota) *messages.CommandRes
 	return &messages.CommandResult{}
 }
 
-// removeQuota removes a tenant's limit, if it has one.
+// checkLimit refuses a limit that cannot be set.
+func (c *Catalog) checkLimit(tenant, field string, limit int64) *messages.CommandResult {
+	switch {
+	case model.CheckTenant(tenant) != nil:
+		return refuse("bad_tenant")
+	case limit < 0:
+		return badField(field)
+	case !c.limited[tenant] && len(c.limited) >= MaxLimitedTenants:
+		return refuse("quotas_full", "tenants", strconv.Itoa(len(c.limited)))
+	}
+	if d := c.grant().Deny(license.Quotas); d != nil {
+		return c.unlicensed(d)
+	}
+	return nil
+}
+
+// setFileLimit is setQuota and removeQuota for the number of a tenant's files.
+func (c *Catalog) setFileLimit(e entry, set *messages.SetFileLimit) *messages.CommandResult {
+	name := set.GetTenant()
+	if !set.GetRemove() {
+		if refused := c.checkLimit(name, "limit_files", set.GetFiles()); refused != nil {
+			return refused
+		}
+		row := c.tenantOf(name).row
+		row.FileLimit, c.limited[name] = &messages.FileLimit{Files: set.Files, FilesWhenSet: row.Files}, true
+		c.record(e, messages.EventRow_FILE_LIMIT_SET, &event{Subject: name, Number: uint64(set.Files)})
+	} else if c.limited[name] && c.tenants[name].row.FileLimit != nil {
+		t := c.tenantOf(name)
+		t.row.FileLimit = nil
+		c.limitRemoved(e, t, messages.EventRow_FILE_LIMIT_REMOVED)
+	}
+	return &messages.CommandResult{}
+}
+
+// limitRemoved completes the removal of one of a tenant's limits.
+func (c *Catalog) limitRemoved(e entry, t *tenant, kind messages.EventRow_Kind) {
+	if !t.row.Limited && t.row.FileLimit == nil {
+		delete(c.limited, t.name)
+	}
+	c.forgetEmpty(t)
+	c.record(e, kind, &event{Subject: t.name})
+}
+
+// removeQuota removes the limit on a tenant's bytes, if it has one.
 func (c *Catalog) removeQuota(e entry, remove *messages.RemoveQuota) *messages.CommandResult {
 	name := remove.GetTenant()
 	if model.CheckTenant(name) != nil {
 		return refuse("bad_tenant")
 	}
-	if c.limited[name] {
+	if c.limited[name] && c.tenants[name].row.Limited {
 		t := c.tenantOf(name)
 		t.row.Limited, t.row.LimitBytes, t.row.UsedWhenLimitedBytes = false, 0, 0
-		delete(c.limited, name)
-		c.forgetEmpty(t)
-		c.record(e, messages.EventRow_QUOTA_REMOVED, &event{Subject: name})
+		c.limitRemoved(e, t, messages.EventRow_QUOTA_REMOVED)
 	}
 	return &messages.CommandResult{}
 }
@@ -69,7 +102,8 @@ func (c *Catalog) Limited() []string { return slices.Sorted(maps.Keys(c.limited)
 func (c *Catalog) Raises(tenant, path string, fileTier uint32, size uint64) (row *messages.TenantRow, more int64) {
 	row, _ = c.Tenant(tenant)
 	current := c.fileAt(fileKey(tenant, path))
-	return row, quota.Charge(c.cluster, fileTier, size) - max(quota.Charged(current), c.freedBy(tenant, path, current))
+	freed := max(quota.Charged(current).Bytes, c.freedBy(tenant, path, current).Bytes)
+	return row, quota.Charge(c.cluster, fileTier, size) - freed
 }
 
 // StagedByLimited returns what the uploads of tenants with a limit have staged, by id.

@@ -62,6 +62,8 @@ var refusals = map[reason]refusal{
 		"the link {link} covers some of these files already; a file can be in one link only"},
 	"links_full": {model.CodeConflict,
 		"the cluster has {links} links, which is the limit; remove one first"},
+	"tenant_links_full": {model.CodeConflict,
+		"tenant {tenant} has {links} links, which is the limit; remove one first"},
 	"link_target": {model.CodeConflict,
 		"this path is read-only here, because it is the target of the link {link}; write to the other cluster, " +
 			"or see 'tiercel link --help' for switch and promote"},
@@ -85,6 +87,9 @@ var refusals = map[reason]refusal{
 		"a part of the upload was lost with volume {volume}; send the file again"},
 	"quota": {model.CodeQuotaExceeded,
 		"tenant {tenant} uses {used_bytes} of {limit_bytes} bytes and asked for {asked_bytes} more"},
+	"file_limit": {model.CodeQuotaExceeded,
+		"tenant {tenant} has {files} of {limit_files} files, counting old versions, delete markers and parts of " +
+			"uploads; delete some, or have the limit raised"},
 	"quotas_full": {model.CodeConflict,
 		"{tenants} tenants have a limit, which is as many as may have one; take one away first"},
 	"volume_unknown": {model.CodeVolumeSealed, "volume {volume} is not in the catalog; write elsewhere"},

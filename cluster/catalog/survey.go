@@ -129,6 +129,6 @@ func (s *survey) count(c *Catalog, rest, value string, sign int64) {
 	}
 	t := sum(s.sums, tenant)
 	t.Files += sign
-	t.UsedBytes += sign * quota.Charged(row)
+	t.UsedBytes += sign * quota.Charged(row).Bytes
 	s.files += uint64(sign)
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
 	"tiercel/messages"
 )
 
@@ -113,7 +114,7 @@ func (c *Catalog) commitUpload(e entry, commit *messages.CommitUpload) *messages
 	}
 	key := fileKey(file.Tenant, file.Path)
 	old := c.fileAt(key)
-	if refused := c.checkReplace(file, old, 0); refused != nil {
+	if refused := c.checkReplace(file, old, quota.Usage{}); refused != nil {
 		return refused
 	}
 	if volume := c.lostSince(u.id, nil, u.id); volume != 0 {

@@ -101,7 +101,7 @@ func (a *audit) fileRow(key, rest, value string) {
 	a.planned(key, deadlines(a.c.plan(tenant, path, row)))
 	t := sum(a.usage, tenant)
 	t.Files++
-	t.UsedBytes += quota.Charged(row)
+	t.UsedBytes += quota.Charged(row).Bytes
 	if row.Version == 0 || row.Version > a.c.applied {
 		a.problem("file %q has version %d, and %d is applied", key, row.Version, a.c.applied)
 	}

@@ -77,9 +77,14 @@ func (c *Catalog) displaced(tenant, path string, current *messages.FileRow) *mes
 	return c.oldNull(tenant, path)
 }
 
-// freedBy returns how many bytes of quota a write or delete frees.
-func (c *Catalog) freedBy(tenant, path string, current *messages.FileRow) int64 {
-	return quota.Charged(c.displaced(tenant, path, current))
+// freedBy returns the quota that a write or delete frees. A path without a current file frees no row: a new current
+// file must fit, because it can add a delete marker later.
+func (c *Catalog) freedBy(tenant, path string, current *messages.FileRow) quota.Usage {
+	freed := quota.Charged(c.displaced(tenant, path, current))
+	if current == nil {
+		freed.Files = 0
+	}
+	return freed
 }
 
 // sameContent reports whether a write only moves the current file to another tier.
@@ -171,6 +176,7 @@ func (c *Catalog) share(row *messages.FileRow, manifest uint64) {
 func (c *Catalog) copyOf(e entry, row *messages.FileRow, manifest uint64) *messages.FileRow {
 	row = proto.CloneOf(row)
 	c.renew(row, e.index)
+	c.chargeMeta(row)
 	c.share(row, manifest)
 	return row
 }
@@ -180,7 +186,11 @@ func (c *Catalog) moveVersioned(
 	e entry, move *messages.MoveFile, source, target *messages.FileRow,
 ) *messages.CommandResult {
 	tenant := move.Tenant
-	more := quota.Charged(source) - c.freedBy(tenant, move.From, source) - c.freedBy(tenant, move.To, target)
+	freed := c.freedBy(tenant, move.From, source).Plus(c.freedBy(tenant, move.To, target))
+	more := c.chargeForCopy(source).Minus(freed)
+	if c.ruleFor(tenant, move.From) != nil {
+		more.Files++ // the delete marker
+	}
 	if refused := c.checkQuota(tenant, more); refused != nil {
 		return refused
 	}
@@ -268,7 +278,7 @@ func (c *Catalog) checkRollBack(tenant string, steps []*messages.ChangeVersion_S
 	if len(steps) > model.MaxRollbackSteps {
 		return tooLarge("steps", model.MaxRollbackSteps)
 	}
-	more, seen := int64(0), make(map[string]bool, len(steps))
+	more, seen := quota.Usage{}, make(map[string]bool, len(steps))
 	for _, step := range steps {
 		path := step.GetPath()
 		if c.checkName(tenant, path) != nil || seen[path] {
@@ -282,7 +292,7 @@ func (c *Catalog) checkRollBack(tenant string, steps []*messages.ChangeVersion_S
 		case current != nil && c.displaced(tenant, path, current) == current:
 			return refuse("restore_suspended")
 		case step.VersionId != 0:
-			more += quota.Charged(row) - c.freedBy(tenant, path, current)
+			more = more.Plus(c.chargeForCopy(row)).Minus(c.freedBy(tenant, path, current))
 		}
 	}
 	return c.checkQuota(tenant, more)
@@ -290,6 +300,7 @@ func (c *Catalog) checkRollBack(tenant string, steps []*messages.ChangeVersion_S
 
 // setMeta changes a hidden entry of a version's metadata, such as its S3 tags. Version and time stay.
 func (c *Catalog) setMeta(change *messages.ChangeVersion, row *messages.FileRow) *messages.CommandResult {
+	before := quota.ChargeMeta(c.cluster, row.Meta)
 	if row.Meta == nil {
 		row.Meta = map[string]string{}
 	}
@@ -298,6 +309,9 @@ func (c *Catalog) setMeta(change *messages.ChangeVersion, row *messages.FileRow)
 	}
 	if !strings.HasPrefix(change.MetaName, model.MetaHidden) || !validMeta(row.Meta) {
 		return badField("meta")
+	}
+	if refused := c.rechargeMeta(change.Tenant, row, before); refused != nil {
+		return refused
 	}
 	c.setRow(rowKey(change.Tenant, change.Path, row), row)
 	return fileResult(row, row)

@@ -17,6 +17,8 @@ const (
 	MaxLinks     = 64
 	MaxPrefixes  = 64
 	MaxEndpoints = 16
+	// MaxLinksPerTenant keeps one tenant from taking all links. It applies from cluster version 6.
+	MaxLinksPerTenant = 16
 	// MaxEntries bounds the entries of one page or command, and MaxPageBytes their encoded size.
 	MaxEntries   = 2000
 	MaxPageBytes = 256 << 10

@@ -116,11 +116,30 @@ func MetaBytes(stored map[string]string) (size int) {
 
 // CheckContentType returns invalid_argument unless a Content-Type is printable ASCII of at most MaxContentTypeBytes.
 func CheckContentType(value string) error {
-	if len(value) > MaxContentTypeBytes || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
+	if len(value) > MaxContentTypeBytes ||
+		strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return Errorf(CodeInvalidArgument, "check metadata",
 			"the Content-Type must be printable ASCII, and have at most %d bytes", MaxContentTypeBytes)
 	}
 	return nil
+}
+
+// DecodeContentType returns a stored Content-Type, or "" if CheckContentType rejects it.
+func DecodeContentType(stored string) string {
+	if CheckContentType(stored) != nil {
+		return ""
+	}
+	return stored
+}
+
+// ImportMeta returns the stored form of a file's metadata that another cluster has sent. It leaves out what DecodeMeta
+// leaves out, and system attributes that could not be sent as a header. Its error is too_large.
+func ImportMeta(sent map[string]string) (map[string]string, error) {
+	m := DecodeMeta(sent)
+	maps.DeleteFunc(m.System, func(key SystemKey, value string) bool {
+		return !isMetaName(string(key[len(MetaHidden):])) || !isHeaderText(value)
+	})
+	return m.Encode()
 }
 
 // isMetaName reports whether a name is an HTTP token (RFC 9110, 5.6.2) in lower case.

@@ -41,6 +41,9 @@ const (
 	MetaKey    = MetaHidden + "key"
 )
 
+// MetaTags is the hidden metadata that holds the S3 tags of a file or a bucket.
+const MetaTags = MetaHidden + "tags"
+
 // Limits of lifecycle rules.
 const (
 	MaxLifecycleRules  = 1000 // of one tenant

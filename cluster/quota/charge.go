@@ -1,13 +1,25 @@
 package quota
 
 import (
+	"cmp"
+	"strings"
+
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
-// Charge returns the bytes that a new file counts against the quota: its size, times its tier's copies if the cluster's
-// settings count copies.
+// Usage is what rows count against a quota, or a change of that.
+type Usage struct{ Bytes, Files int64 }
+
+// Plus returns the sum.
+func (u Usage) Plus(v Usage) Usage { return Usage{u.Bytes + v.Bytes, u.Files + v.Files} }
+
+// Minus returns the difference.
+func (u Usage) Minus(v Usage) Usage { return Usage{u.Bytes - v.Bytes, u.Files - v.Files} }
+
+// Charge returns the bytes that the content of a new file counts against the quota: its size, times its tier's copies
+// if the cluster's settings count copies.
 func Charge(cluster *messages.ClusterRow, fileTier uint32, size uint64) int64 {
 	if !cluster.GetSettings().GetQuotaCountsCopies() {
 		return int64(size)
@@ -16,15 +28,41 @@ func Charge(cluster *messages.ClusterRow, fileTier uint32, size uint64) int64 {
 		int(cluster.GetReplicationFactor())))
 }
 
-// Charged returns the bytes that a file was charged when it was written, or 0 for nil.
-func Charged(row *messages.FileRow) int64 {
-	if row.GetChargedBytes() > 0 {
-		return int64(row.ChargedBytes)
+// freeSystemBytes has room for the ETag and the checksums of a file, so that a file without metadata counts its size.
+const freeSystemBytes = 256
+
+// ChargeMeta returns the bytes that stored metadata counts against the quota: the names and values of user metadata,
+// headers and tags, and of the other system attributes beyond freeSystemBytes. It is 0 before cluster version 6.
+func ChargeMeta(cluster *messages.ClusterRow, meta map[string]string) int64 {
+	if len(meta) == 0 || cluster.GetClusterVersion() < 6 {
+		return 0
 	}
-	return int64(row.GetSizeBytes())
+	user, system := 0, 0
+	for name, value := range meta { // sums: the order does not matter
+		if strings.HasPrefix(name, model.MetaHidden) && name != model.MetaTags {
+			system += len(name) + len(value)
+		} else {
+			user += len(name) + len(value)
+		}
+	}
+	return int64(user + max(system-freeSystemBytes, 0))
+}
+
+// Charged returns what a row was charged when it was written, or nothing for nil. Rows record their charge, so a change
+// of the rules or settings leaves every account right.
+func Charged(row *messages.FileRow) Usage {
+	if row == nil {
+		return Usage{}
+	}
+	return Usage{Bytes: int64(cmp.Or(row.ChargedBytes, row.SizeBytes) + row.ChargedMetaBytes), Files: 1}
 }
 
 // Fits reports whether a tenant's usage may grow by more bytes. It is always true if more <= 0.
 func Fits(row *messages.TenantRow, more int64) bool {
 	return !row.GetLimited() || more <= 0 || more <= row.LimitBytes-row.UsedBytes
+}
+
+// FitsFiles reports whether a tenant may have more files. It is always true if more <= 0.
+func FitsFiles(row *messages.TenantRow, more int64) bool {
+	return row.GetFileLimit() == nil || more <= 0 || more <= row.FileLimit.Files-row.Files
 }

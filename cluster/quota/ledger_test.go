@@ -180,8 +180,8 @@ func TestCharge_IsTheSizeOrTheSizeTimesTheCopiesThatTheTierWants(t *testing.T) {
 		assert.Equal(t, 100*copies, quota.Charge(cluster, tier, 100))
 	}
 	assert.EqualValues(t, 9, quota.Charge(nil, 1, 9), "a cluster without settings counts bytes")
-	assert.EqualValues(t, 7, quota.Charged(&messages.FileRow{SizeBytes: 7}))
-	assert.EqualValues(t, 21, quota.Charged(&messages.FileRow{SizeBytes: 7, ChargedBytes: 21}),
+	assert.EqualValues(t, 7, quota.Charged(&messages.FileRow{SizeBytes: 7}).Bytes)
+	assert.EqualValues(t, 21, quota.Charged(&messages.FileRow{SizeBytes: 7, ChargedBytes: 21}).Bytes,
 		"as it was settled when it was written")
 	assert.Zero(t, quota.Charged(nil))
 }

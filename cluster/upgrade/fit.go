@@ -15,7 +15,8 @@ import (
 //	3  old versions of files; links; multipart uploads end in one command, and expire; long paths of S3 objects
 //	4  events and history; idempotency keys of batches have their own limit
 //	5  shared records, pins, lifecycle rules; a wrong clock changes no past moment
-//	6  eviction spares files whose deletion frees nothing; links send busy files, and distrust dates after a wrong clock
+//	6  eviction spares files whose deletion frees nothing; links send busy files, and distrust dates after a wrong
+//	   clock; quotas count metadata and can limit files; a tenant has a limit of links
 const Newest = 6
 
 // Pins is the first cluster version with reference rows, pins and lifecycle rules.

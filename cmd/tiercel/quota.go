@@ -14,17 +14,18 @@ import (
 // nothingOf reports whether a tenant has no limit and no usage. The server answers for any name, so this means that it
 // is unknown.
 func nothingOf(q *api.Quota) bool {
-	return q.LimitBytes == nil && q.UsedBytes == 0 && q.ReservedBytes == 0 && q.Files == 0
+	return q.LimitBytes == nil && q.LimitFiles == nil && q.UsedBytes == 0 && q.ReservedBytes == 0 && q.Files == 0
 }
 
 func (a *app) quotaCommand() *command {
 	cmd := a.clientVerb(&command{
 		Use:   "quota",
 		Short: "Limit what tenants may store, and show their usage",
-		Long: `A quota limits the total size of a tenant's files. A write that would exceed it is refused
-and leaves nothing behind. A write that declares more than 8 MiB is checked before its body
-is read, and its length is then RESERVED. A smaller write is checked when it has arrived,
-and a write of unknown length after every 8 MiB. Without a verb, this lists all tenants.`,
+		Long: `A quota limits the total size of a tenant's files with their metadata, and their number.
+A write that would exceed it is refused and leaves nothing behind. A write that declares more
+than 8 MiB is checked before its body is read, and its length is then RESERVED. A smaller
+write is checked when it has arrived, and a write of unknown length after every 8 MiB.
+Without a verb, this lists all tenants.`,
 		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota remove research\n" +
 			"  tiercel quota verify",
 		Args: wantArgs(0, 0, ""),
@@ -87,11 +88,15 @@ func printQuotas(out io.Writer, quotas []api.Quota) error {
 		if q.OverQuota {
 			share += " over"
 		}
+		files := strconv.FormatInt(q.Files, 10)
+		if q.LimitFiles != nil {
+			files += "/" + strconv.FormatInt(*q.LimitFiles, 10)
+		}
 		if q.ForecastFullAt != nil {
 			full = string(*q.ForecastFullAt)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", q.Tenant, limit, config.FormatBytes(q.UsedBytes),
-			config.FormatBytes(q.ReservedBytes), share, q.Files, full)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", q.Tenant, limit, config.FormatBytes(q.UsedBytes),
+			config.FormatBytes(q.ReservedBytes), share, files, full)
 	}
 	return t.Flush()
 }
@@ -104,44 +109,68 @@ func checkTenantArgument(tenant string) error {
 }
 
 func (a *app) setQuotaCommand() *command {
-	return a.clientVerb(&command{
-		Use:   "set TENANT SIZE",
+	var files int64
+	cmd := a.clientVerb(&command{
+		Use:   "set TENANT [SIZE]",
 		Short: "Limit what a tenant may store",
-		Long: `Limits the bytes of a tenant's files together. A limit below what is used is allowed:
-nothing is deleted, but writes that raise the usage are refused until it is below the limit.
-The tenant need not have files yet.`,
-		Example: "  tiercel quota set research 10GiB\n  tiercel quota set default 1500000000",
-		Args:    wantArgs(2, 2, "one TENANT and one SIZE"),
+		Long: `Limits the bytes of a tenant's files together, their number (--files), or both. A limit that
+is not given stays as it is. A limit below what is used is allowed: nothing is deleted, but
+writes that raise the usage are refused until it is below the limit. The tenant need not have
+files yet.`,
+		Example: "  tiercel quota set research 10GiB\n  tiercel quota set default 1500000000 --files 100000",
+		Args:    wantArgs(1, 2, "one TENANT and one SIZE"),
 	}, func(c *command, r *remote, args []string) error {
+		change := api.QuotaChange{Tenant: args[0]}
 		if err := checkTenantArgument(args[0]); err != nil {
 			return err
 		}
-		limit, err := config.ParseBytes(args[1])
-		if err != nil {
-			return usagef("SIZE: %w", err)
+		if c.Flags().Changed("files") {
+			change.LimitFiles = new(&files)
 		}
-		return a.changeQuota(c, r, args[0], &limit)
+		if len(args) == 2 {
+			limit, err := config.ParseBytes(args[1])
+			if err != nil {
+				return usagef("SIZE: %w", err)
+			}
+			change.LimitBytes = new(&limit)
+		} else if change.LimitFiles == nil {
+			return usagef("give one TENANT and one SIZE, or --files")
+		}
+		q, err := r.conn.ChangeQuota(r.keepRaw(c), change)
+		return a.printQuota(r, q, err)
 	})
+	cmd.Flags().Int64Var(&files, "files", 0,
+		"the most files, counting old versions, delete markers and parts of uploads")
+	return cmd
 }
 
 func (a *app) removeQuotaCommand() *command {
-	return a.clientVerb(&command{
+	var onlyFiles bool
+	cmd := a.clientVerb(&command{
 		Use:     "remove TENANT",
-		Short:   "Take the limit of a tenant away",
-		Long:    "Takes the limit of a tenant away; its files stay. A tenant without one is left as it is.",
-		Example: "  tiercel quota remove research",
+		Short:   "Take the limits of a tenant away",
+		Long:    "Takes the limits of a tenant away; its files stay. A tenant without one is left as it is.",
+		Example: "  tiercel quota remove research\n  tiercel quota remove research --files",
 		Args:    wantArgs(1, 1, "one TENANT"),
-	}, func(c *command, r *remote, args []string) error {
+	}, func(c *command, r *remote, args []string) (err error) {
 		if err := checkTenantArgument(args[0]); err != nil {
 			return err
 		}
-		return a.changeQuota(c, r, args[0], nil)
+		var q api.Quota
+		if !onlyFiles {
+			q, err = r.conn.SetQuota(r.keepRaw(c), args[0], nil)
+		}
+		if onlyFiles || q.LimitFiles != nil { // an older cluster has no such limit, and would reject the request
+			q, err = r.conn.ChangeQuota(r.keepRaw(c), api.QuotaChange{Tenant: args[0], LimitFiles: new(*int64)})
+		}
+		return a.printQuota(r, q, err)
 	})
+	cmd.Flags().BoolVar(&onlyFiles, "files", false, "remove only the limit on the number of files")
+	return cmd
 }
 
-// changeQuota sets or removes a limit, and prints the result.
-func (a *app) changeQuota(c *command, r *remote, tenant string, limit *int64) error {
-	q, err := r.conn.SetQuota(r.keepRaw(c), tenant, limit)
+// printQuota prints the result of a change of limits.
+func (a *app) printQuota(r *remote, q api.Quota, err error) error {
 	if err != nil || r.output == "json" {
 		return a.orJSON(r, err)
 	}
@@ -149,10 +178,15 @@ func (a *app) changeQuota(c *command, r *remote, tenant string, limit *int64) er
 	if q.LimitBytes != nil {
 		text = fmt.Sprintf("tenant %s may store %s (%d bytes); it uses %s\n", q.Tenant,
 			config.FormatBytes(*q.LimitBytes), *q.LimitBytes, config.FormatBytes(q.UsedBytes))
+	} else if q.LimitFiles != nil {
+		text = fmt.Sprintf("tenant %s has no limit on bytes; it uses %s\n", q.Tenant, config.FormatBytes(q.UsedBytes))
 	}
-	if q.OverQuota {
+	if q.LimitBytes != nil && q.UsedBytes > *q.LimitBytes {
 		text += fmt.Sprintf("that is %s over the limit: writes that increase the usage are refused\n",
 			config.FormatBytes(q.UsedBytes-*q.LimitBytes))
+	}
+	if q.LimitFiles != nil {
+		text += fmt.Sprintf("it may have %s, and has %d\n", counted(int(*q.LimitFiles), "file"), q.Files)
 	}
 	_, err = io.WriteString(a.stdout, text)
 	return err

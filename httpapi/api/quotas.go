@@ -10,19 +10,21 @@ type QuotaList struct {
 type Quota struct {
 	Tenant        string `json:"tenant"`
 	LimitBytes    *int64 `json:"limit_bytes"` // null: there is none
+	LimitFiles    *int64 `json:"limit_files"` // null: there is none
 	UsedBytes     int64  `json:"used_bytes"`
 	ReservedBytes int64  `json:"reserved_bytes"` // set aside for writes under way
-	OverQuota     bool   `json:"over_quota"`     // the limit was set below what was used
+	OverQuota     bool   `json:"over_quota"`     // the usage is above a limit
 	Files         int64  `json:"files"`
 	// ForecastFullAt is when usage will reach the limit, by the trend that the current master has observed. It is null
 	// if there is no forecast.
 	ForecastFullAt *Timestamp `json:"forecast_full_at"`
 }
 
-// QuotaChange sets the limit of a tenant, or takes it away.
+// QuotaChange sets or removes the limits of a tenant. A limit that is left out stays as it is.
 type QuotaChange struct {
-	LimitBytes *int64 `json:"limit_bytes"` // null takes the limit away
-	Tenant     string `json:"tenant"`
+	LimitBytes **int64 `json:"limit_bytes,omitempty"` // null removes the limit
+	LimitFiles **int64 `json:"limit_files,omitempty"` // null removes the limit
+	Tenant     string  `json:"tenant"`
 }
 
 // QuotaVerification compares each tenant's recorded usage with its files.

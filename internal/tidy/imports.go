@@ -65,6 +65,7 @@ var layers = []layer{
 		},
 		tests: []string{"actors/runtime", "actors/master/mastertest"}, outside: anyModule,
 	},
+	{dir: "actors/links", may: []string{"cluster", "messages", "internal/multipart"}, outside: anyModule},
 	{
 		dir: "actors/*", may: []string{"cluster", "messages", "store", "actors/runtime/."},
 		tests: []string{"actors/runtime"}, outside: anyModule,
@@ -76,7 +77,7 @@ var layers = []layer{
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
 		"cluster/lifecycle", "httpapi/api", "httpapi/multipart", "httpapi/pipeline", "httpapi/s3",
 		"internal/credit", "internal/metrics",
-		"internal/traces",
+		"internal/traces", "internal/multipart",
 	}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{
@@ -93,6 +94,7 @@ var layers = []layer{
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
 		outside: anyModule},
 	{dir: "internal/version"},
+	{dir: "internal/multipart", may: []string{"cluster/model", "messages"}},
 	{dir: "internal/apidoc", may: []string{"cluster/settings", "messages"}, outside: protoOnly},
 	{dir: "internal", outside: anyModule, never: frameless},
 }

@@ -189,7 +189,7 @@ func (q *Quotas) requestReserved(ctx *runtime.Context, tenants []string, then fu
 func (q *Quotas) info(now time.Time, t *messages.NamedTenant, reserved int64) *messages.QuotaInfo {
 	info := &messages.QuotaInfo{
 		Tenant: t.Name, Limited: t.Row.Limited, LimitBytes: t.Row.LimitBytes, UsedBytes: t.Row.UsedBytes,
-		Files: t.Row.Files, ReservedBytes: reserved,
+		Files: t.Row.Files, ReservedBytes: reserved, FileLimit: t.Row.FileLimit,
 	}
 	if h := q.histories[t.Name]; h != nil && t.Row.Limited {
 		if at, ok := h.FullAt(t.Row.LimitBytes, t.Row.UsedBytes, now); ok {
@@ -205,7 +205,9 @@ func (q *Quotas) onChange(ctx *runtime.Context, m *messages.ChangeQuota) {
 	cmd := &messages.Command{
 		Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: m.Tenant, LimitBytes: m.LimitBytes}},
 	}
-	if m.Remove {
+	if m.Files != nil {
+		cmd.Kind = &messages.Command_SetFileLimit{SetFileLimit: m.Files}
+	} else if m.Remove {
 		cmd.Kind = &messages.Command_RemoveQuota{RemoveQuota: &messages.RemoveQuota{Tenant: m.Tenant}}
 	}
 	q.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {

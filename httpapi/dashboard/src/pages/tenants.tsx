@@ -19,13 +19,21 @@ const setQuota = (quota?: Schema<"Quota">): Question => ({
         placeholder="500 GiB"
         hint="Empty: no limit."
       />
+      <Field name="files" label="Most files" value={String(quota?.limit_files ?? "")} hint="Empty: any number." />
     </>
   ),
   verb: "Save",
   async run(values) {
-    const body = { tenant: quota?.tenant ?? values("tenant"), limit_bytes: parseBytes(values("limit")) ?? null };
+    if (!/^\d*$/.test(values("files"))) throw new Error("The number of files must be a whole number.");
+    const files = values("files") ? Number(values("files")) : null;
+    const body = {
+      tenant: quota?.tenant ?? values("tenant"),
+      limit_bytes: parseBytes(values("limit")) ?? null,
+      // Sent only if it changes: a cluster that is being upgraded rejects it.
+      ...(files !== (quota?.limit_files ?? null) && { limit_files: files }),
+    };
     const { tenant, limit_bytes: limit } = await call("post", "/quotas", { body });
-    return `The tenant ${tenant} ${limit === null ? "has no limit" : `may store ${bytes(limit)}`}.`;
+    return `The tenant ${tenant} ${limit === null ? "has no limit on bytes" : `may store ${bytes(limit)}`}.`;
   },
 });
 
@@ -88,7 +96,11 @@ export function Tenants() {
                   ["Used", (q) => <Usage used={q.used_bytes} total={q.limit_bytes} />],
                   ["Limit", (q) => (q.limit_bytes === null ? "None" : bytes(q.limit_bytes)), "number"],
                   ["Reserved", (q) => bytes(q.reserved_bytes), "number"],
-                  ["Files", (q) => count(q.files), "number"],
+                  [
+                    "Files",
+                    (q) => count(q.files) + (q.limit_files === null ? "" : ` of ${count(q.limit_files)}`),
+                    "number",
+                  ],
                   ["Full", (q) => (q.over_quota ? <Badge state="over_quota" /> : until(q.forecast_full_at)), "number"],
                   may.manage && ["Actions", (q) => <Action run={() => setQuota(q)}>Change quota</Action>, "buttons"],
                 ]}

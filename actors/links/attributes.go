@@ -1,0 +1,39 @@
+package links
+
+import (
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// lastUnixMs is the end of the year 9999. HTTP and RFC 3339 have no later dates.
+const lastUnixMs = 253_402_300_799_999
+
+// imported returns a copy of an entry of the other cluster, without the attributes that no client could have stored.
+// The file is not rejected for them, because an older program may have stored them.
+func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
+	if sent.GetRow() == nil {
+		return sent, nil
+	}
+	e := link.Portable(sent)
+	e.MovedStamp = sent.MovedStamp
+	e.Row.ContentType = model.DecodeContentType(e.Row.ContentType)
+	e.Row.ModifiedUnixMs = min(max(e.Row.ModifiedUnixMs, 0), lastUnixMs)
+	e.Row.Meta, err = model.ImportMeta(e.Row.Meta)
+	return e, err
+}
+
+// importedChange returns a change for the link that ref names, with the entries of an offer imported.
+func importedChange(ref *messages.LinkRef, sent *messages.ChangeLink) (_ *messages.ChangeLink, err error) {
+	change := &messages.ChangeLink{Ref: ref, Kind: sent.GetKind()}
+	if offer := sent.GetOffer(); offer != nil {
+		entries := make([]*messages.LinkEntry, len(offer.Entries))
+		for i, e := range offer.Entries {
+			if entries[i], err = imported(e); err != nil {
+				return nil, err
+			}
+		}
+		change.Kind = &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: entries}}
+	}
+	return change, nil
+}

@@ -1,0 +1,51 @@
+package catalog
+
+import (
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// checkQuota refuses to raise a tenant's usage above one of its limits.
+func (c *Catalog) checkQuota(name string, more quota.Usage) *messages.CommandResult {
+	switch t := c.tenants[name]; {
+	case t == nil:
+	case !quota.Fits(t.row, more.Bytes):
+		return refuse("quota", "tenant", name, "limit_bytes", signed(t.row.LimitBytes),
+			"used_bytes", signed(t.row.UsedBytes), "asked_bytes", signed(more.Bytes))
+	case !quota.FitsFiles(t.row, more.Files):
+		return refuse("file_limit", "tenant", name, "limit_files", signed(t.row.FileLimit.Files),
+			"files", signed(t.row.Files))
+	}
+	return nil
+}
+
+// chargeFor returns what a new file will be charged.
+func (c *Catalog) chargeFor(file *messages.FileAttributes) quota.Usage {
+	bytes := quota.Charge(c.cluster, file.Tier, file.SizeBytes) + quota.ChargeMeta(c.cluster, file.Meta)
+	return quota.Usage{Bytes: bytes, Files: 1}
+}
+
+// chargeForCopy returns what the result of copyOf will be charged.
+func (c *Catalog) chargeForCopy(row *messages.FileRow) quota.Usage {
+	charge := quota.Charged(row)
+	charge.Bytes += quota.ChargeMeta(c.cluster, row.Meta) - int64(row.ChargedMetaBytes)
+	return charge
+}
+
+// chargeMeta records in a row what its metadata counts.
+func (c *Catalog) chargeMeta(row *messages.FileRow) {
+	row.ChargedMetaBytes = uint64(quota.ChargeMeta(c.cluster, row.Meta))
+}
+
+// rechargeMeta charges a tenant for a change of a stored row's metadata, or refuses it. before is the ChargeMeta of the
+// old metadata. Only the difference is charged, so a row from before cluster version 6 can always lose its tags.
+func (c *Catalog) rechargeMeta(tenant string, row *messages.FileRow, before int64) *messages.CommandResult {
+	charged := int64(row.ChargedMetaBytes)
+	more := max(quota.ChargeMeta(c.cluster, row.Meta)-before, -charged)
+	if refused := c.checkQuota(tenant, quota.Usage{Bytes: more}); refused != nil {
+		return refused
+	}
+	row.ChargedMetaBytes = uint64(charged + more)
+	c.tenantOf(tenant).row.UsedBytes += more
+	return nil
+}

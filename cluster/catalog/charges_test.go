@@ -1,0 +1,150 @@
+package catalog_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// putMeta stores a file of 10 bytes with one entry of metadata, whose name and value have this size together.
+func (r *rig) putMeta(path, name string, size int) *messages.Command {
+	put := r.put(path, 10)
+	put.GetPutFile().File.Meta = map[string]string{name: strings.Repeat("x", size-len(name))}
+	return put
+}
+
+func (r *rig) usedBytes() int64 {
+	bytes, _ := r.used()
+	return bytes
+}
+
+// limitFiles removes the limit if files is negative.
+func limitFiles(files int64) *messages.Command {
+	set := &messages.SetFileLimit{Tenant: "default", Files: files, Remove: files < 0}
+	return &messages.Command{Kind: &messages.Command_SetFileLimit{SetFileLimit: set}}
+}
+
+func TestQuota_CountsMetadata(t *testing.T) {
+	for name, charged := range map[string]int64{"user": 300, ":expires": 300, "/tags": 300, "/policy": 44} {
+		r := newRig(t)
+		r.limit(10 + charged - 1)
+		r.refuses(model.CodeQuotaExceeded, r.putMeta("/a", name, 300))
+		r.limit(10 + charged)
+		r.mustDo(r.putMeta("/a", name, 300))
+		r.mustDo(r.putMeta("/a", name, 300))
+		assert.Equal(t, 10+charged, r.usedBytes(), name)
+		r.mustDo(deleteFile("/a", nil))
+		assert.Zero(t, r.usedBytes(), name)
+	}
+}
+
+func TestQuota_CountsTagsThatAreSetLater(t *testing.T) {
+	r := newRig(t)
+	r.limit(20)
+	r.mustDo(r.put("/a", 10))
+	r.refuses(model.CodeQuotaExceeded, setMeta("/a", 0, "/tags", "a=1234"))
+	r.mustDo(setMeta("/a", 0, "/tags", "a=123"))
+	assert.EqualValues(t, 20, r.usedBytes())
+	r.mustDo(r.putSame("/a", 10))
+	assert.EqualValues(t, 20, r.usedBytes(), "a change of tier keeps the tags")
+	r.mustDo(setMeta("/a", 0, "/tags", ""))
+	assert.EqualValues(t, 10, r.usedBytes())
+}
+
+func TestQuota_ChargesOnlyTheCopiesOfMetadataFromBeforeVersion6(t *testing.T) {
+	r, first := emptyRig(t), bootstrap()
+	first.GetBootstrap().ClusterVersion = 5
+	r.mustDo(first)
+	for _, cmd := range []*messages.Command{createVolume(1, "n-1"), openSession("n-1", 1), register("n-1", nil)} {
+		r.mustDo(cmd)
+	}
+	r.mustDo(versioning("/", messages.VersioningState_VERSIONING_ENABLED))
+	old := r.mustDo(r.putMeta("/a", "/tags", 100)).Version
+	r.mustDo(r.put("/a", 10))
+	r.mustDo(raiseVersion(6))
+	assert.EqualValues(t, 20, r.usedBytes())
+
+	r.limit(129)
+	r.refuses(model.CodeQuotaExceeded, changeVersion(messages.ChangeVersion_RESTORE, "/a", old))
+	r.limit(130)
+	r.mustDo(changeVersion(messages.ChangeVersion_RESTORE, "/a", old))
+	r.mustDo(setMeta("/a", old, "/tags", "a=b"))
+	assert.EqualValues(t, 130, r.usedBytes(), "metadata that was not charged is not refunded")
+	r.mustDo(changeVersion(messages.ChangeVersion_DELETE, "/a", old))
+	assert.EqualValues(t, 120, r.usedBytes())
+	assert.Empty(t, r.c.Miscounted())
+}
+
+func TestQuota_AnUploadThatFitsCanBeCompleted(t *testing.T) {
+	r, record := newRig(t), model.UploadsDir+"u"
+	version := r.mustDo(r.putMeta(record, "user", 100)).Version
+	part := r.part("1", 1)
+	row := r.c.Version("default", record, 0)
+	whole := file("/whole", uint64(r.usedBytes()-110))
+	whole.Meta, whole.Conditions = row.Meta, &messages.Conditions{Source: record, SourceVersion: version}
+	r.limit(r.usedBytes())
+	r.mustDo(limitFiles(2))
+	r.mustDo(compose(whole, part))
+}
+
+func TestFileLimit_IsIndependentOfTheLimitOnBytes(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(limitFiles(1))
+	r.limit(100)
+	r.mustDo(removeQuota("default"))
+	r.c = catalog.New(r.ix)
+	r.mustDo(r.put("/a", 1000))
+	r.mustDo(r.put("/a"))
+	r.mustDo(moveFile("/a", "/b", false))
+	assert.Contains(t, r.refuses(model.CodeQuotaExceeded, r.put("/c")).Message, "1 of 1 files")
+	r.mustDo(limitFiles(-1))
+	r.mustDo(r.put("/c"))
+	assert.Empty(t, r.c.Limited())
+}
+
+func TestFileLimit_CountsVersionsAndMarkersButNeverPreventsADeletion(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(versioning("/", messages.VersioningState_VERSIONING_ENABLED))
+	r.mustDo(limitFiles(3))
+	old := r.mustDo(r.put("/a")).Version
+	r.mustDo(r.put("/a"))
+	r.refuses(model.CodeQuotaExceeded, moveFile("/a", "/b", false)) // a version and a marker
+	r.mustDo(r.put("/a"))
+	r.refuses(model.CodeQuotaExceeded, r.put("/a"))
+	r.refuses(model.CodeQuotaExceeded, changeVersion(messages.ChangeVersion_RESTORE, "/a", old))
+	r.mustDo(deleteFile("/a", nil))
+	r.refuses(model.CodeQuotaExceeded, deleteFile("/a", &messages.Conditions{MarkMissing: true}))
+}
+
+func TestFileLimit_CannotBePassedBySuspendingVersioning(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(limitFiles(1))
+	r.mustDo(r.put("/a"))
+	r.mustDo(versioning("/", messages.VersioningState_VERSIONING_ENABLED))
+	r.mustDo(deleteFile("/a", nil))
+	r.mustDo(versioning("/", messages.VersioningState_VERSIONING_SUSPENDED))
+	r.refuses(model.CodeQuotaExceeded, r.put("/a")) // it replaces the null version, and could be deleted again
+}
+
+func TestLinks_OneTenantCannotTakeAll(t *testing.T) {
+	r, _ := linkedRigs(t, false)
+	create := func(tenant string, n int) *messages.Command {
+		name := fmt.Sprint("l", n)
+		return createLink(&messages.LinkScope{
+			Name: name, Id: uint64(100 + n), Tenant: tenant, Prefixes: []string{"/" + name + "/"}, Founder: "peer",
+		}, "peer")
+	}
+	for n := range link.MaxLinksPerTenant {
+		r.mustDo(create("greedy", n))
+	}
+	r.refuses(model.CodeConflict, create("greedy", 50))
+	r.mustDo(create("greedy", 0)) // a repeat
+	r.mustDo(create("other", 50))
+}
