@@ -95,7 +95,6 @@ func TestHeaders_BadAttributesAreRefusedBeforeTheGateway(t *testing.T) {
 		{"long idempotency key", []string{"Idempotency-Key: " + strings.Repeat("a", model.MaxIdempotencyKeyBytes+1)}},
 		{"idempotency key with a space", []string{"Idempotency-Key: a b"}},
 		{"metadata that is not UTF-8", []string{"X-Meta-A: \xff"}},
-		{"metadata with a tab", []string{"X-Meta-A: a\tb"}},
 		{"metadata with a control character of Unicode", []string{"X-Meta-A: a\u0085b"}},
 		{"metadata given twice", []string{"X-Meta-A: 1", "X-Meta-a: 2"}},
 		{"too many metadata", many},

@@ -104,7 +104,7 @@ func decodeQuota(obj object) (changes []*messages.ChangeQuota, err error) {
 			&messages.ChangeQuota{Tenant: tenant, Remove: v == nil, LimitBytes: decodeLimit(p, "bytes", v)})
 	}
 	if len(changes) == 0 {
-		p.add("limit_bytes", "must be given, unless limit_files is: bytes, or null to take the limit away")
+		p.add("limit_bytes", "must be given: bytes, or null to take the limit away; or give limit_files")
 	}
 	return changes, p.err("change a quota")
 }

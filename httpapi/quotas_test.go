@@ -31,15 +31,15 @@ func TestQuotas_AreListedAPageAtATime(t *testing.T) {
 	require.NoError(t, json.Unmarshal(r.body, &page))
 	require.Len(t, page.Quotas, 2)
 	assert.JSONEq(t, `{"tenant":"a","limit_bytes":100,"used_bytes":120,"reserved_bytes":7,"over_quota":true,`+
-		`"files":3,"forecast_full_at":"2026-03-04T05:06:07.000Z"}`, string(page.Quotas[0]))
+		`"files":3,"limit_files":null,"forecast_full_at":"2026-03-04T05:06:07.000Z"}`, string(page.Quotas[0]))
 	assert.JSONEq(t, `{"tenant":"b","limit_bytes":null,"used_bytes":5,"reserved_bytes":0,"over_quota":false,`+
-		`"files":1,"forecast_full_at":null}`, string(page.Quotas[1]))
+		`"files":1,"limit_files":null,"forecast_full_at":null}`, string(page.Quotas[1]))
 	assertDescribed(t, doc, "QuotaList", r.body)
 	assertDescribed(t, doc, "Quota", page.Quotas[0])
 
 	r = w.do("GET", storageURL+"/quotas?limit=2&cursor="+page.NextCursor, nil)
 	assert.JSONEq(t, `{"quotas":[{"tenant":"c","limit_bytes":0,"used_bytes":0,"reserved_bytes":0,"over_quota":false,`+
-		`"files":0,"forecast_full_at":null}],"next_cursor":""}`, string(r.body))
+		`"files":0,"limit_files":null,"forecast_full_at":null}],"next_cursor":""}`, string(r.body))
 	r = w.do("GET", storageURL+"/quotas?tenant=b", nil)
 	assert.Contains(t, string(r.body), `"tenant":"b"`)
 	assert.NotContains(t, string(r.body), `"tenant":"a"`)

@@ -160,7 +160,7 @@ func (c *comparison) resolve(s *schema) (resolved *schema, nullable bool) {
 // value compares a Go type with the schema of its values, but for null.
 func (c *comparison) value(where string, goType reflect.Type, s *schema) {
 	s, _ = c.resolve(s)
-	if goType.Kind() == reflect.Pointer {
+	for goType.Kind() == reflect.Pointer {
 		goType = goType.Elem()
 	}
 	want := kindOf(goType)

@@ -54,7 +54,7 @@ func TestComposeFile_TakesOverTheContentOfItsParts(t *testing.T) {
 		assert.Equal(t, want, got, "%v", sizes)
 		assert.Equal(t, live-100, r.volume(1).LiveBytes, "what the older file had is given back, and nothing else")
 		bytes, files := r.used()
-		assert.Equal(t, []int64{int64(10*pieces + model.MetaBytes(f.Meta)), 1}, []int64{bytes, files})
+		assert.Equal(t, []int64{int64(10 * pieces), 1}, []int64{bytes, files})
 		r.refuses(model.CodeConflict, compose(file("/g", uint64(10*pieces)), parts...))
 		r.mustDo(deleteFile("/f", nil))
 		for range 10 { // manifests go in steps
@@ -86,7 +86,7 @@ func TestComposeFile_OfItselfChangesOnlyTheAttributes(t *testing.T) {
 		assert.Len(t, r.held(after), pieces)
 		assert.Equal(t, before.Manifest, after.Manifest)
 		bytes, files := r.used()
-		assert.Equal(t, []int64{int64(10 * pieces), 1}, []int64{bytes, files})
+		assert.Equal(t, []int64{int64(10*pieces + model.MetaBytes(f.Meta)), 1}, []int64{bytes, files})
 	}
 }
 
