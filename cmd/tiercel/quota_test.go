@@ -21,7 +21,8 @@ c none 7 B 0 B - 1 -`, lines(c.must("quota")))
 	c.server.Say("GET /quotas", said(`{"quotas":[{"tenant":"c","limit_bytes":null,"used_bytes":7,"reserved_bytes":0,`+
 		`"over_quota":false,"files":1,"forecast_full_at":null}],"next_cursor":""}`))
 	assert.JSONEq(t, `{"quotas":[{"tenant":"c","limit_bytes":null,"used_bytes":7,"reserved_bytes":0,`+
-		`"over_quota":false,"files":1,"forecast_full_at":null}]}`, c.must("quota", "list", "c", "-o", "json"))
+		`"over_quota":false,"files":1,"limit_files":null,"forecast_full_at":null}]}`,
+		c.must("quota", "list", "c", "-o", "json"))
 	assert.Equal(t, "GET /quotas?tenant=c", c.server.Asked[2].Line)
 
 	none := said(`{"quotas":[{"tenant":"nobody","limit_bytes":null,"used_bytes":0,"reserved_bytes":0,` +
@@ -80,4 +81,16 @@ func TestQuota_VerifyFailsWhenSomethingIsCountedWrongly(t *testing.T) {
 	assert.Equal(t, exitFailed, o.status)
 	assert.Contains(t, o.stdout, "tenant a: 5 bytes in 1 files are counted, its files are 6 bytes in 2")
 	assert.Contains(t, o.stderr, "the usage of 1 tenant does not match the total size of the files")
+}
+
+func TestQuota_LimitsFilesWithoutTouchingTheLimitOnBytes(t *testing.T) {
+	c := newCLI(t)
+	limited := said(`{"tenant":"a","limit_bytes":null,"limit_files":5,"used_bytes":7,"files":2}`)
+	c.server.Say("POST /quotas", limited, limited, said(`{"tenant":"a","used_bytes":7}`))
+	assert.Equal(t, "tenant a has no limit on bytes; it uses 7 B\nit may have 5 files, and has 2\n",
+		c.must("quota", "set", "a", "--files", "5"))
+	assert.Equal(t, "tenant a has no limit; it uses 7 B\n", c.must("quota", "remove", "a"))
+	for i, body := range []string{`"limit_files":5`, `"limit_bytes":null`, `"limit_files":null`} {
+		assert.JSONEq(t, `{"tenant":"a",`+body+`}`, c.server.Asked[i].Body)
+	}
 }
