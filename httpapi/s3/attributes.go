@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/multipart"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -18,7 +18,7 @@ const (
 	metaETag     model.SystemKey = model.MetaHidden + "etag"
 	metaChecksum model.SystemKey = model.MetaHidden + "checksum" // algorithm, ":", base64
 	metaRedirect model.SystemKey = model.MetaHidden + "redirect" // website redirect; stored but not served
-	metaTags     model.SystemKey = model.MetaHidden + "tags"     // as a query
+	metaTags     model.SystemKey = model.MetaTags                // as a query
 	metaUpload   model.SystemKey = multipart.MetaUpload
 	// metaDefaultSum is a part's additional checksum of checksum.Default, if its own has another algorithm.
 	metaDefaultSum model.SystemKey = model.MetaHidden + "crc64"

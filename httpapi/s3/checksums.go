@@ -45,8 +45,9 @@ func (s sum) MarshalXML(e *xml.Encoder, start xml.StartElement) error {
 
 // storedSum returns the checksum of a file. A file that was not stored by S3 shows its CRC32C.
 func storedSum(row *messages.FileRow) sum {
-	if algorithm, value, found := strings.Cut(metaChecksum.In(row.Meta), ":"); found {
-		return sum{checksum.Algorithm(algorithm), value}
+	name, value, _ := strings.Cut(metaChecksum.In(row.Meta), ":")
+	if algorithm, known := checksum.Parse(name); known { // it becomes part of a header's name, and a link may send any
+		return sum{algorithm, value}
 	}
 	return sum{checksum.CRC32C, base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, row.Crc32C))}
 }

@@ -8,21 +8,18 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/multipart"
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
-const (
-	// completeTries bounds the tries of a completion while late repeats replace its parts.
-	completeTries = 5
-	minPartBytes  = 5 << 20 // of all parts but the last
-)
+const minPartBytes = 5 << 20 // of all parts but the last
 
 // namedPart is a part as a completion names it.
 type namedPart struct {
@@ -51,15 +48,27 @@ func (r *request) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	row, err := c.complete()
-	for try := 1; changed(err) && try < completeTries; try++ {
-		row, err = c.complete()
+	if !isUploadID(r.uploadID()) {
+		return r.uploadError(multipart.ErrNoUpload)
 	}
-	if err != nil { // another request may have done it meanwhile, or this one before, and its response was lost
-		var unknown error
-		if row, unknown = c.completed(); row == nil || unknown != nil {
-			return cmp.Or(unknown, err)
-		}
+	u := r.upload(r.uploadID())
+	row, err := u.Complete(r.ctx, multipart.Completion{
+		Path: c.target, ID: u.Name,
+		Choose: func(file *messages.FileAttributes, stored []*messages.ListedFile) ([]*messages.ListedFile, error) {
+			chosen, err := c.chooseParts(u.Record, stored)
+			if err != nil {
+				return nil, err
+			}
+			return chosen, c.describe(file, u.Record, chosen)
+		},
+		Made: func(file *messages.ListedFile) (bool, error) { return metaETag.In(file.Row.Meta) == c.etag, nil },
+	})
+	lost := multipart.LostPart(err)
+	if i := slices.IndexFunc(c.named, func(p namedPart) bool { return *p.PartNumber == lost }); lost != 0 && i >= 0 {
+		return c.errPart(&c.named[i])
+	}
+	if err != nil {
+		return r.uploadError(err)
 	}
 	r.setHeader(headerVersion, versionHeader(row))
 	return r.reply("CompleteMultipartUploadResult", struct {
@@ -101,81 +110,36 @@ func (r *request) readCompletion() (c *completion, err error) {
 	return c, err
 }
 
-// completed returns the object that the same request has made, if it is among the newest versions of its path, or nil.
-func (c *completion) completed() (row *messages.FileRow, err error) {
-	page, err := c.entries(&messages.List{Prefix: c.target, OnePath: true, Of: messages.List_VERSIONS, Limit: 100})
-	for _, file := range page.GetFiles() {
-		if meta := file.Row.Meta; file.Path == c.target && metaUpload.In(meta) == c.uploadID() &&
-			metaETag.In(meta) == c.etag {
-			row = file.Row // the oldest: later ones are copies of it
-		}
+// describe gives the object that consists of the chosen parts its ETag, checksum, layout and conditions.
+func (c *completion) describe(
+	file *messages.FileAttributes, upload *messages.FileRow, parts []*messages.ListedFile,
+) error {
+	if size, _ := multipart.Sum(parts); c.size >= 0 && c.size != int64(size) {
+		return s3err.InvalidRequest(
+			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", size, c.size)
 	}
-	return row, err
-}
-
-func (c *completion) complete() (*messages.FileRow, error) {
-	upload, err := c.findUpload()
-	if err != nil {
-		return nil, err
-	}
-	chosen, err := c.chooseParts(upload)
-	if err != nil {
-		return nil, err
-	}
-	m, err := c.assemble(upload, chosen)
-	if err != nil {
-		return nil, err
-	}
-	req := &model.PutRequest{Path: c.target}
-	if err := c.addConditions(req); err != nil {
-		return nil, err
-	}
-	// The command also removes the upload's record, so of a completion and an abort only one succeeds.
-	m.File.Conditions = &messages.Conditions{
-		MustNotExist: req.MustNotExist, Versions: req.Versions, Source: model.UploadsDir + c.uploadID(),
-		SourceVersion: upload.Version,
-	}
-	row, err := c.compose(m)
-	if err == nil {
-		_ = c.abort(c.uploadID()) // frees the parts that were not named; what it misses expires
-	}
-	return row, err
-}
-
-// assemble describes the object that consists of the chosen parts.
-func (c *completion) assemble(upload *messages.FileRow, chosen []*messages.FileRow) (*messages.ComposeFile, error) {
-	file := &messages.FileAttributes{
-		Tenant: c.Tenant, Path: c.target, ContentType: upload.ContentType, Tier: tierIn(upload, metaTier),
-		TierAsked: tierIn(upload, metaRequested),
-	}
-	m := &messages.ComposeFile{File: file, Directory: model.PartsDir + c.uploadID()}
-	for i, row := range chosen {
-		file.Crc32C = model.JoinChecksums(file.Crc32C, row.Crc32C, row.SizeBytes)
-		file.SizeBytes += row.SizeBytes
-		m.Parts = append(m.Parts,
-			&messages.ComposePart{Name: multipart.PartName(*c.named[i].PartNumber), Version: row.Version})
-	}
-	if c.size >= 0 && c.size != int64(file.SizeBytes) {
-		return nil, s3err.InvalidRequest(
-			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d",
-			file.SizeBytes, c.size)
+	chosen := make([]*messages.FileRow, len(parts))
+	for i, part := range parts {
+		chosen[i] = part.Row
 	}
 	whole, err := c.wholeSum(upload, chosen)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	meta := model.DecodeMeta(upload.Meta)
-	for _, key := range uploadKeys {
-		meta.Set(key, "")
-	}
-	meta.Set(metaETag, c.etag)
-	if meta.Set(metaUpload, c.uploadID()); whole.value != "" {
+	meta := model.DecodeMeta(file.Meta)
+	meta.Set(metaAlgorithm, "")
+	meta.Set(metaFull, "")
+	if meta.Set(metaETag, c.etag); whole.value != "" {
 		meta.Set(metaChecksum, whole.stored())
 	}
-	if file.Meta, err = meta.Encode(); err == nil {
-		addLayout(file.Meta, chosen, metaAlgorithm.In(upload.Meta) != "")
+	if file.Meta, err = meta.Encode(); err != nil {
+		return err
 	}
-	return m, err
+	addLayout(file.Meta, chosen, metaAlgorithm.In(upload.Meta) != "")
+	req := &model.PutRequest{Path: c.target}
+	err = c.addConditions(req)
+	file.Conditions = &messages.Conditions{MustNotExist: req.MustNotExist, Versions: req.Versions}
+	return err
 }
 
 func (c *completion) errPart(p *namedPart) error {
@@ -185,18 +149,16 @@ func (c *completion) errPart(p *namedPart) error {
 }
 
 // chooseParts returns the stored parts that a client names, if they are as it describes them.
-func (c *completion) chooseParts(upload *messages.FileRow) (chosen []*messages.FileRow, err error) {
+func (c *completion) chooseParts(
+	upload *messages.FileRow, stored []*messages.ListedFile,
+) (chosen []*messages.ListedFile, err error) {
 	if _, kind := announced(upload); c.kind != "" && kind != "" && c.kind != kind {
 		return nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request "+
 			"must use the same checksum mode.", kind)
 	}
-	stored, _, err := c.parts(c.uploadID()).List(c.ctx, 0, maxParts)
-	if err != nil {
-		return nil, err
-	}
-	rows, last := make(map[string]*messages.FileRow, len(stored)), int32(0)
+	byName, last := make(map[string]*messages.ListedFile, len(stored)), int32(0)
 	for _, part := range stored {
-		rows[path.Base(part.Path)] = part.Row
+		byName[path.Base(part.Path)] = part
 	}
 	for i, p := range c.named {
 		switch {
@@ -207,7 +169,8 @@ func (c *completion) chooseParts(upload *messages.FileRow) (chosen []*messages.F
 				"The list of parts was not in ascending order. Parts must be ordered by part number.")
 		}
 		last = *p.PartNumber
-		row := rows[multipart.PartName(last)]
+		part := byName[multipart.PartName(last)]
+		row := part.GetRow()
 		if row == nil || strings.Trim(*p.ETag, `"`) != metaETag.In(row.Meta) {
 			return nil, c.errPart(&p)
 		}
@@ -217,7 +180,7 @@ func (c *completion) chooseParts(upload *messages.FileRow) (chosen []*messages.F
 		if i < len(c.named)-1 && row.SizeBytes < minPartBytes {
 			return nil, s3err.EntityTooSmall.With("ProposedSize", row.SizeBytes).With("MinSizeAllowed", minPartBytes)
 		}
-		chosen = append(chosen, row)
+		chosen = append(chosen, part)
 	}
 	return chosen, nil
 }

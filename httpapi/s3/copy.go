@@ -205,7 +205,7 @@ func (r *request) copyPart() error {
 		return err
 	}
 	defer body.Close()
-	algorithm, _ := announced(upload)
+	algorithm, _ := announced(upload.Record)
 	part, err := r.putPart(upload, number, &content{body: body, size: int64(s.length), sent: sum{algorithm: algorithm}})
 	if err != nil {
 		return err

@@ -80,9 +80,11 @@ func (r *request) partSizes(row *messages.FileRow) ([]uint64, error) {
 		for i := range sizes {
 			sizes[i] = min(size, row.SizeBytes-uint64(i)*size)
 		}
-		return sizes, nil
+		if addsUpTo(sizes, row.SizeBytes) {
+			return sizes, nil
+		}
 	}
-	if sizes := unpack(metaPartSizes.In(row.Meta)); len(sizes) == count {
+	if sizes := unpack(metaPartSizes.In(row.Meta)); len(sizes) == count && addsUpTo(sizes, row.SizeBytes) {
 		return sizes, nil
 	}
 	if numbers := unpack(metaPartExtents.In(row.Meta)); len(numbers) == 1+count {
@@ -101,6 +103,17 @@ func (r *request) partSizes(row *messages.FileRow) ([]uint64, error) {
 		}
 	}
 	return nil, s3err.Unsupported("the offsets of this object's parts are not known; ask for a range")
+}
+
+// addsUpTo reports whether parts have exactly the size of their object. A link may have sent any layout.
+func addsUpTo(sizes []uint64, rest uint64) bool {
+	for _, size := range sizes {
+		if size > rest {
+			return false
+		}
+		rest -= size
+	}
+	return rest == 0
 }
 
 // partSpan returns the bytes of one part.

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
@@ -52,4 +53,16 @@ func TestTheSizesOfPartsAreFoundAgain(t *testing.T) {
 		_, err = c.partSizes(object)
 		require.Equal(t, test.form == metaPartExtents, err != nil, "a rewritten object must not yield wrong parts")
 	}
+}
+
+func TestLayout_ThatALinkHasForgedNamesNoBytesOutsideOfTheObject(t *testing.T) {
+	for key, value := range map[model.SystemKey]string{
+		metaPartSize: "18446744073709551615", metaPartSizes: pack([]uint64{1 << 63, 1 << 63, 10}),
+	} {
+		row := &messages.FileRow{SizeBytes: 10, Meta: map[string]string{string(metaETag): "0-3", string(key): value}}
+		_, err := new(request).partSizes(row)
+		assert.Error(t, err, key)
+	}
+	forged := &messages.FileRow{Meta: map[string]string{string(metaChecksum): "a><b:c"}}
+	assert.Equal(t, storedSum(&messages.FileRow{}), storedSum(forged))
 }

@@ -2,18 +2,20 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/multipart"
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -21,13 +23,11 @@ import (
 const (
 	metaBucket    model.SystemKey = model.MetaBucket
 	metaKey       model.SystemKey = model.MetaKey
-	metaTier      model.SystemKey = model.MetaHidden + "tier"
-	metaRequested model.SystemKey = model.MetaHidden + "asked"
+	metaTier      model.SystemKey = multipart.MetaTier
+	metaRequested model.SystemKey = multipart.MetaAsked
 	metaAlgorithm model.SystemKey = model.MetaHidden + "kind" // required of each part's checksum; empty: any
 	metaFull      model.SystemKey = model.MetaHidden + "full" // the object's checksum is not a composite one
 )
-
-var uploadKeys = []model.SystemKey{metaBucket, metaKey, metaTier, metaRequested, metaAlgorithm, metaFull}
 
 const (
 	maxParts      = model.MaxComposeParts
@@ -41,31 +41,32 @@ func isUploadID(id string) bool {
 
 func (r *request) uploadID() string { return r.param("uploadId") }
 
-func (r *request) parts(id string) multipart.Parts {
-	return multipart.Parts{Store: r.Store, Tenant: r.Tenant, Upload: id}
+// upload returns an upload without looking it up. It must belong to the bucket and key that were authorized.
+func (r *request) upload(id string) *multipart.Upload {
+	return &multipart.Upload{
+		Store: r.Store, Log: r.Log, Tenant: r.Tenant, Name: id,
+		Owns: func(record *messages.FileRow) bool {
+			return metaBucket.In(record.Meta) == r.bucket && metaKey.In(record.Meta) == r.key
+		},
+	}
 }
 
-func (r *request) errNoUpload() error {
+// uploadError returns err, with S3's error in place of multipart.ErrNoUpload.
+func (r *request) uploadError(err error) error {
+	if !errors.Is(err, multipart.ErrNoUpload) {
+		return err
+	}
 	return s3err.New(http.StatusNotFound, "NoSuchUpload", "The specified multipart upload does not exist. The upload "+
 		"ID may be invalid, or the upload may have been aborted or completed.").With("UploadId", r.uploadID())
 }
 
-// findUpload returns the record of the request's upload. That must belong to the bucket and key that were authorized.
-func (r *request) findUpload() (*messages.FileRow, error) {
+// findUpload returns the request's upload with its record.
+func (r *request) findUpload() (*multipart.Upload, error) {
 	if !isUploadID(r.uploadID()) {
-		return nil, r.errNoUpload()
+		return nil, r.uploadError(multipart.ErrNoUpload)
 	}
-	row, err := r.statPath(model.UploadsDir+r.uploadID(), "")
-	if isNotFound(err) || err == nil && (metaBucket.In(row.Meta) != r.bucket || metaKey.In(row.Meta) != r.key) {
-		return nil, r.errNoUpload()
-	}
-	return row, err
-}
-
-// tierIn returns the tier in an attribute of an upload's record.
-func tierIn(upload *messages.FileRow, key model.SystemKey) uint32 {
-	tier, _ := strconv.ParseUint(key.In(upload.Meta), 10, 8) // 0 is TierUnset
-	return uint32(tier)
+	u := r.upload(r.uploadID())
+	return u, r.uploadError(u.Find(r.ctx))
 }
 
 // announced returns the checksum that an upload was created with; both are empty if it has none.
@@ -124,16 +125,17 @@ func (r *request) createUpload() error {
 	a.meta.Set(metaKey, r.key)
 	a.meta.Set(metaTier, strconv.Itoa(int(tier)))
 	a.meta.Set(metaRequested, strconv.Itoa(int(a.tier)))
-	a.path, a.tier = model.UploadsDir+id, model.TierUnset
+	a.tier = model.TierUnset
 	req, err := a.request()
 	if err != nil {
 		return err
 	}
-	upload, err := r.put(req)
-	if err != nil {
+	u := r.upload(id)
+	put := func(_ context.Context, req *model.PutRequest) (*messages.FileRow, error) { return r.put(req) }
+	if _, err := u.Begin(r.ctx, *req, put); err != nil {
 		return err
 	}
-	algorithm, kind := announced(upload)
+	algorithm, kind := announced(u.Record)
 	r.setHeader(sumPrefix+"algorithm", algorithm.Upper())
 	r.setHeader(sumPrefix+"type", kind)
 	return r.reply("InitiateMultipartUploadResult", struct{ Bucket, Key, UploadId string }{r.bucket, r.key, id})
@@ -148,8 +150,8 @@ func (r *request) partNumber() (int, error) {
 	return number, nil
 }
 
-// findPart returns the number of the part that a request writes, and the record of its upload.
-func (r *request) findPart() (number int, upload *messages.FileRow, err error) {
+// findPart returns the number of the part that a request writes, and its upload.
+func (r *request) findPart() (number int, upload *multipart.Upload, err error) {
 	if number, err = r.partNumber(); err == nil {
 		upload, err = r.findUpload()
 	}
@@ -171,8 +173,8 @@ func (r *request) uploadPart() error {
 }
 
 // putPart stores a part. It takes the place of an earlier one of its number.
-func (r *request) putPart(upload *messages.FileRow, number int, c *content) (*messages.FileRow, error) {
-	wanted, kind := announced(upload)
+func (r *request) putPart(u *multipart.Upload, number int, c *content) (*messages.FileRow, error) {
+	wanted, kind := announced(u.Record)
 	if sent := c.sent.algorithm; wanted != "" && sent != wanted && (sent != "" || kind == composite) {
 		return nil, s3err.InvalidRequest(
 			"Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
@@ -181,16 +183,9 @@ func (r *request) putPart(upload *messages.FileRow, number int, c *content) (*me
 	if c.begin(wanted); wanted == "" && c.sent.algorithm != checksum.Default {
 		c.extra = checksum.Default.New()
 	}
-	row, err := r.putContent(c, &model.PutRequest{
-		Path: r.parts(r.uploadID()).Path(int32(number)), Placed: model.Tier(tierIn(upload, metaTier)),
-		Source: model.UploadsDir + r.uploadID(), SourceVersion: upload.Version, // none is stored after the upload's end
-	})
-	if changed(err) { // the upload, or the object that is copied
-		if _, gone := r.findUpload(); gone != nil {
-			return nil, gone
-		}
-	}
-	return row, err
+	put := func(_ context.Context, req *model.PutRequest) (*messages.FileRow, error) { return r.putContent(c, req) }
+	row, err := u.PutPart(r.ctx, multipart.PartName(int32(number)), &model.PutRequest{}, put)
+	return row, r.uploadError(err)
 }
 
 // partSum returns the checksum of a part, if its client sent or announced one.
@@ -207,27 +202,11 @@ func (r *request) abortUpload() error {
 		return err
 	}
 	if text := r.field("x-amz-if-match-initiated-time"); text != "" {
-		if at, _ := parseDate(text); !at.Equal(modified(upload)) {
+		if at, _ := parseDate(text); !at.Equal(modified(upload.Record)) {
 			return errCondition("If-Match")
 		}
 	}
-	if err = r.abort(r.uploadID()); isNotFound(err) { // it was completed or aborted meanwhile
-		return r.errNoUpload()
-	}
-	return r.noContent(err)
-}
-
-// abort removes the record of an upload, and frees its parts. Parts that it misses expire within minutes.
-func (r *request) abort(id string) error {
-	_, err := r.Store.Delete(r.ctx, r.Tenant, model.UploadsDir+id, nil)
-	if err != nil && !isNotFound(err) {
-		return err
-	}
-	if err := r.parts(id).Remove(r.ctx); err != nil {
-		r.Log.Warn("parts of an S3 upload that has ended could not be removed; they will expire",
-			"upload", id, "error", err)
-	}
-	return err
+	return r.noContent(r.uploadError(upload.Abort(r.ctx)))
 }
 
 // abortAll ends the uploads of a bucket that is being deleted.
@@ -237,7 +216,9 @@ func (r *request) abortAll() error {
 			if metaBucket.In(file.Row.Meta) != r.bucket {
 				continue
 			}
-			if err := r.abort(file.Path[len(model.UploadsDir):]); err != nil && !isNotFound(err) {
+			u := r.upload(file.Path[len(model.UploadsDir):])
+			u.Record = file.Row
+			if err := u.Abort(r.ctx); err != nil && !isNotFound(err) {
 				return err
 			}
 		}

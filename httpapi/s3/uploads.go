@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -28,8 +29,9 @@ type uploadEntry struct {
 
 func (r *request) describeUpload(id string, row *messages.FileRow) uploadEntry {
 	algorithm, kind := announced(row)
+	_, asked := multipart.Tiers(row)
 	return uploadEntry{
-		metaKey.In(row.Meta), id, timestamp(modified(row)), classOf(tierIn(row, metaRequested)), *r.owner(), *r.owner(),
+		metaKey.In(row.Meta), id, timestamp(modified(row)), classOf(uint32(asked)), *r.owner(), *r.owner(),
 		algorithm.Upper(), kind,
 	}
 }
@@ -48,10 +50,10 @@ func (r *request) listParts() error {
 		Bucket string
 		uploadEntry
 		partsPage
-	}{r.bucket, r.describeUpload(r.uploadID(), upload), partsPage{PartNumberMarker: after, MaxParts: most}}
+	}{r.bucket, r.describeUpload(r.uploadID(), upload.Record), partsPage{PartNumberMarker: after, MaxParts: most}}
 	var parts []*messages.ListedFile
 	if most > 0 {
-		parts, out.IsTruncated, err = r.parts(r.uploadID()).List(r.ctx, int32(min(after, maxParts)), most)
+		parts, out.IsTruncated, err = upload.Parts(r.ctx, multipart.PartName(int32(min(after, maxParts))), most)
 		if err != nil {
 			return err
 		}

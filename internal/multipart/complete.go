@@ -80,7 +80,7 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 	if err != nil {
 		return nil, err
 	}
-	tier, asked := u.Tiers()
+	tier, asked := Tiers(u.Record)
 	file := &messages.FileAttributes{
 		Path: c.Path, Tier: uint32(tier), TierAsked: uint32(asked), ContentType: u.Record.ContentType,
 		Meta: map[string]string{MetaUpload: c.ID},
@@ -139,13 +139,13 @@ func LostPart(err error) int32 {
 	return int32(number)
 }
 
-// Tiers returns the tier of the future file, and the one that its client has asked for.
-func (u *Upload) Tiers() (tier, asked model.Tier) {
-	tier, named := model.ParseTier(u.Record.Meta[MetaTier])
+// Tiers returns the tier of a record's future file, and the one that its client has asked for.
+func Tiers(record *messages.FileRow) (tier, asked model.Tier) {
+	tier, named := model.ParseTier(record.Meta[MetaTier])
 	if !named {
-		return model.Tier(u.Record.Tier), model.Tier(u.Record.TierAsked)
+		return model.Tier(record.Tier), model.Tier(record.TierAsked)
 	}
-	asked, _ = model.ParseTier(u.Record.Meta[MetaAsked]) // unset for "0"
+	asked, _ = model.ParseTier(record.Meta[MetaAsked]) // unset for "0"
 	return tier, asked
 }
 

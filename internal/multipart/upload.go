@@ -89,7 +89,7 @@ func (u *Upload) list(ctx context.Context, req *messages.List) (*messages.ListRe
 // stores nothing, if the upload has ended since Find.
 func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest, put Put) (*messages.FileRow, error) {
 	req.Tenant, req.Path, req.Source, req.SourceVersion = u.Tenant, u.PartPath(name), u.recordPath(), u.Record.Version
-	req.Placed, req.Tier = u.Tiers()
+	req.Placed, req.Tier = Tiers(u.Record)
 	row, err := put(ctx, req)
 	if reason(err) == reasonChanged { // the record, or the file from which the part is copied
 		if gone := u.Find(ctx); gone != nil {

@@ -75,7 +75,7 @@ var layers = []layer{
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
 	{dir: "httpapi", may: []string{
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
-		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/multipart", "httpapi/pipeline", "httpapi/s3",
+		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3",
 		"internal/credit", "internal/metrics",
 		"internal/traces", "internal/multipart",
 	}, outside: anyModule, never: frameless},
