@@ -45,13 +45,10 @@ func (c *call) completeUpload() error {
 	}
 	row, err := u.Complete(ctx, multipart.Completion{
 		Path: m.target, ID: id,
-		Choose: func(file *messages.FileAttributes, stored []*messages.ListedFile) ([]*messages.ListedFile, error) {
+		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 			return m.choose(ctx, u, file, stored)
 		},
-		Made: func(file *messages.ListedFile) (bool, error) {
-			err := m.verify(ctx, []*messages.ListedFile{file})
-			return err == nil, err
-		},
+		Verify: func(file *messages.ListedFile) error { return m.verify(ctx, multipart.Parts{file}) },
 	})
 	if lost := multipart.LostPart(err); lost != 0 {
 		return errPartMissing(int(lost), "was lost with its worker")
@@ -114,8 +111,8 @@ func (c *call) readCompletion() (*completion, error) {
 
 // choose returns the parts 1, 2, 3 and so on, until they reach the size of the file.
 func (m *completion) choose(
-	ctx context.Context, u *multipart.Upload, file *messages.FileAttributes, parts []*messages.ListedFile,
-) ([]*messages.ListedFile, error) {
+	ctx context.Context, u *multipart.Upload, file *messages.FileAttributes, parts multipart.Parts,
+) (multipart.Parts, error) {
 	if begun := u.Record.Meta[metaTarget]; begun != m.target {
 		return nil, model.Errorf(model.CodeConflict, opComplete, "the upload was begun for the path %s", begun)
 	}
@@ -140,12 +137,12 @@ func errPartMissing(number int, why string) error {
 }
 
 // verify returns a conflict if the pieces are not the file that the client describes.
-func (m *completion) verify(ctx context.Context, pieces []*messages.ListedFile) error {
+func (m *completion) verify(ctx context.Context, pieces multipart.Parts) error {
 	differs := func(field string, found any) error {
 		return model.Errorf(model.CodeConflict, opComplete, "the parts do not form this file: their %s is %v; "+
 			"GET /uploads/{id} shows what has arrived", field, found)
 	}
-	switch size, crc := multipart.Sum(pieces); {
+	switch size, crc := pieces.Sum(); {
 	case size != m.size:
 		return differs("size_bytes", size)
 	case m.crc != nil && *m.crc != crc:
@@ -164,7 +161,7 @@ func (m *completion) verify(ctx context.Context, pieces []*messages.ListedFile) 
 }
 
 // hash reads the pieces and returns their SHA-256.
-func (m *completion) hash(ctx context.Context, pieces []*messages.ListedFile) (digest []byte, err error) {
+func (m *completion) hash(ctx context.Context, pieces multipart.Parts) (digest []byte, err error) {
 	held := share{of: &m.s.batches, owner: m.tenant, part: credit.Shared}
 	defer held.close()
 	if err := held.take(alignBytes); err != nil {

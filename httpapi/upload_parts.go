@@ -19,7 +19,7 @@ func (c *call) putPart() error {
 	defer cancel()
 	b := c.openBody(req.Size)
 	req.Body = b
-	row, err := u.PutPart(ctx, name, req, c.putRow)
+	row, err := u.PutPart(ctx, name, req)
 	if b.close(); err != nil {
 		return cmp.Or(b.failure(), err)
 	}

@@ -109,7 +109,7 @@ func (c *call) beginUpload() error {
 		}
 		req.Placed, _ = c.s.gw.TierOf(status.GetCluster().GetTiers(), req.Path)
 	}
-	created, err := u.Begin(ctx, *req, c.putRow)
+	created, err := u.Begin(ctx, *req)
 	if err != nil {
 		return err
 	}
@@ -127,11 +127,6 @@ func (c *call) beginUpload() error {
 		return c.answerValueAs(fasthttp.StatusCreated, a)
 	}
 	return c.answerValue(a)
-}
-
-func (c *call) putRow(ctx context.Context, req *model.PutRequest) (*messages.FileRow, error) {
-	reply, err := c.s.gw.Put(ctx, req)
-	return reply.GetRow(), putError(reply, err)
 }
 
 // readBegin returns the path of the file, and the attributes of the record.

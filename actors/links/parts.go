@@ -3,7 +3,6 @@ package links
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -45,7 +44,7 @@ func (u upload) part(offset, length uint64, crc uint32) *messages.FileAttributes
 }
 
 // chain returns the parts that hold the start of the file without a gap, where they end, and all other parts.
-func (u upload) chain(stored []*messages.ListedFile) (chain, others []*messages.ListedFile, end uint64) {
+func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, end uint64) {
 	for _, f := range stored {
 		if f.Path == u.part(end, 0, 0).Path {
 			chain, end = append(chain, f), end+f.Row.SizeBytes
@@ -84,27 +83,11 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 	if err := u.Remove(ctx, others); err != nil {
 		return 0, err
 	}
-	_, err = u.Begin(ctx, model.PutRequest{Placed: model.Tier(entry.Row.Tier)}, s.putRecord)
-	return end, err
-}
-
-func (s *Service) putRecord(ctx context.Context, req *model.PutRequest) (*messages.FileRow, error) {
-	replies, err := s.cfg.Cluster.PutGroup(ctx, []*messages.Put{{File: &messages.FileAttributes{
-		Tenant: req.Tenant, Path: req.Path, Tier: uint32(req.Placed),
-	}}})
-	if err != nil {
-		return nil, err
+	if _, err := u.Begin(ctx, model.PutRequest{Placed: model.Tier(entry.Row.Tier)}); err != nil {
+		return 0, conflict("%s", reason(err)) // the cluster has just answered, so only this file is held
 	}
-	if replies[0].Error != nil {
-		return nil, conflict("%s", replies[0].Error.Message)
-	}
-	return replies[0].Row, nil
+	return end, nil
 }
-
-var (
-	errPartsMissing = conflict("parts of it are missing, and will be sent again")
-	errPartsDamaged = conflict("its parts are damaged, and will be sent again")
-)
 
 // finish composes the file from its parts. After an error, the intact parts stay for the next try.
 func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) error {
@@ -118,26 +101,23 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 	u := s.upload(ref, entry)
 	_, err = u.Complete(ctx, multipart.Completion{
 		Path: entry.Path,
-		Choose: func(file *messages.FileAttributes, stored []*messages.ListedFile) ([]*messages.ListedFile, error) {
+		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 			proto.Reset(file) // the record of a link says nothing about the file
 			proto.Merge(file, link.Attributes(u.Tenant, entry))
 			return u.choose(ctx, stored)
 		},
 	})
-	if errors.Is(err, multipart.ErrNoUpload) {
-		return errPartsMissing
-	}
 	return err
 }
 
 // choose returns the parts of the file. If one command cannot name them all, it first joins them into larger ones.
-func (u upload) choose(ctx context.Context, stored []*messages.ListedFile) (joined []*messages.ListedFile, _ error) {
+func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined multipart.Parts, _ error) {
 	chain, _, _ := u.chain(stored)
-	switch size, crc := multipart.Sum(chain); {
+	switch size, crc := chain.Sum(); {
 	case size < u.entry.Row.SizeBytes:
-		return nil, errPartsMissing
+		return nil, conflict("parts of it are missing, and will be sent again")
 	case size != u.entry.Row.SizeBytes || crc != u.entry.Row.Crc32C:
-		return nil, cmp.Or(u.Abort(ctx), errPartsDamaged)
+		return nil, cmp.Or(u.Abort(ctx), conflict("its parts are damaged, and will be sent again"))
 	case len(chain) <= partsPerCompose:
 		return chain, nil
 	}

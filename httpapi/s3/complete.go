@@ -34,6 +34,7 @@ type namedPart struct {
 // completion is a CompleteMultipartUpload.
 type completion struct {
 	*request
+	upload *multipart.Upload
 	target string
 	named  []namedPart
 	etag   string // of the object, without quotes
@@ -51,18 +52,9 @@ func (r *request) completeUpload() error {
 	if !isUploadID(r.uploadID()) {
 		return r.uploadError(multipart.ErrNoUpload)
 	}
-	u := r.upload(r.uploadID())
-	row, err := u.Complete(r.ctx, multipart.Completion{
-		Path: c.target, ID: u.Name,
-		Choose: func(file *messages.FileAttributes, stored []*messages.ListedFile) ([]*messages.ListedFile, error) {
-			chosen, err := c.chooseParts(u.Record, stored)
-			if err != nil {
-				return nil, err
-			}
-			return chosen, c.describe(file, u.Record, chosen)
-		},
-		Made: func(file *messages.ListedFile) (bool, error) { return metaETag.In(file.Row.Meta) == c.etag, nil },
-	})
+	c.upload = r.upload(r.uploadID())
+	row, err := c.upload.Complete(r.ctx,
+		multipart.Completion{Path: c.target, ID: r.uploadID(), Choose: c.choose, Verify: c.verifyETag})
 	lost := multipart.LostPart(err)
 	if i := slices.IndexFunc(c.named, func(p namedPart) bool { return *p.PartNumber == lost }); lost != 0 && i >= 0 {
 		return c.errPart(&c.named[i])
@@ -110,21 +102,27 @@ func (r *request) readCompletion() (c *completion, err error) {
 	return c, err
 }
 
-// describe gives the object that consists of the chosen parts its ETag, checksum, layout and conditions.
-func (c *completion) describe(
-	file *messages.FileAttributes, upload *messages.FileRow, parts []*messages.ListedFile,
-) error {
-	if size, _ := multipart.Sum(parts); c.size >= 0 && c.size != int64(size) {
-		return s3err.InvalidRequest(
-			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", size, c.size)
+func (c *completion) verifyETag(made *messages.ListedFile) error {
+	if metaETag.In(made.Row.Meta) != c.etag {
+		return multipart.ErrNoUpload
 	}
-	chosen := make([]*messages.FileRow, len(parts))
-	for i, part := range parts {
-		chosen[i] = part.Row
+	return nil
+}
+
+// choose returns the parts that the client names, and gives their object its ETag, checksum, layout and conditions.
+func (c *completion) choose(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
+	upload := c.upload.Record
+	parts, chosen, err := c.chooseParts(upload, stored)
+	if err != nil {
+		return nil, err
+	}
+	if size, _ := parts.Sum(); c.size >= 0 && c.size != int64(size) {
+		return nil, s3err.InvalidRequest(
+			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", size, c.size)
 	}
 	whole, err := c.wholeSum(upload, chosen)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	meta := model.DecodeMeta(file.Meta)
 	meta.Set(metaAlgorithm, "")
@@ -133,13 +131,13 @@ func (c *completion) describe(
 		meta.Set(metaChecksum, whole.stored())
 	}
 	if file.Meta, err = meta.Encode(); err != nil {
-		return err
+		return nil, err
 	}
 	addLayout(file.Meta, chosen, metaAlgorithm.In(upload.Meta) != "")
 	req := &model.PutRequest{Path: c.target}
 	err = c.addConditions(req)
 	file.Conditions = &messages.Conditions{MustNotExist: req.MustNotExist, Versions: req.Versions}
-	return err
+	return parts, err
 }
 
 func (c *completion) errPart(p *namedPart) error {
@@ -150,10 +148,10 @@ func (c *completion) errPart(p *namedPart) error {
 
 // chooseParts returns the stored parts that a client names, if they are as it describes them.
 func (c *completion) chooseParts(
-	upload *messages.FileRow, stored []*messages.ListedFile,
-) (chosen []*messages.ListedFile, err error) {
+	upload *messages.FileRow, stored multipart.Parts,
+) (parts multipart.Parts, chosen []*messages.FileRow, err error) {
 	if _, kind := announced(upload); c.kind != "" && kind != "" && c.kind != kind {
-		return nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request "+
+		return nil, nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request "+
 			"must use the same checksum mode.", kind)
 	}
 	byName, last := make(map[string]*messages.ListedFile, len(stored)), int32(0)
@@ -163,26 +161,28 @@ func (c *completion) chooseParts(
 	for i, p := range c.named {
 		switch {
 		case *p.PartNumber < 1:
-			return nil, s3err.InvalidArgument("PartNumber", fmt.Sprint(*p.PartNumber), "PartNumber must be >= 1")
+			return nil, nil, s3err.InvalidArgument("PartNumber", fmt.Sprint(*p.PartNumber),
+				"PartNumber must be >= 1")
 		case *p.PartNumber <= last:
-			return nil, s3err.New(http.StatusBadRequest, "InvalidPartOrder",
+			return nil, nil, s3err.New(http.StatusBadRequest, "InvalidPartOrder",
 				"The list of parts was not in ascending order. Parts must be ordered by part number.")
 		}
 		last = *p.PartNumber
 		part := byName[multipart.PartName(last)]
 		row := part.GetRow()
 		if row == nil || strings.Trim(*p.ETag, `"`) != metaETag.In(row.Meta) {
-			return nil, c.errPart(&p)
+			return nil, nil, c.errPart(&p)
 		}
 		if err := c.checkPartSum(&p, upload, row); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if i < len(c.named)-1 && row.SizeBytes < minPartBytes {
-			return nil, s3err.EntityTooSmall.With("ProposedSize", row.SizeBytes).With("MinSizeAllowed", minPartBytes)
+			return nil, nil, s3err.EntityTooSmall.With("ProposedSize", row.SizeBytes).
+				With("MinSizeAllowed", minPartBytes)
 		}
-		chosen = append(chosen, part)
+		parts, chosen = append(parts, part), append(chosen, row)
 	}
-	return chosen, nil
+	return parts, chosen, nil
 }
 
 // checkPartSum compares the checksum that a client names for a part with the stored one.

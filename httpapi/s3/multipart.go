@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
@@ -131,8 +130,7 @@ func (r *request) createUpload() error {
 		return err
 	}
 	u := r.upload(id)
-	put := func(_ context.Context, req *model.PutRequest) (*messages.FileRow, error) { return r.put(req) }
-	if _, err := u.Begin(r.ctx, *req, put); err != nil {
+	if _, err := u.Begin(r.ctx, *req); err != nil {
 		return err
 	}
 	algorithm, kind := announced(u.Record)
@@ -183,9 +181,12 @@ func (r *request) putPart(u *multipart.Upload, number int, c *content) (*message
 	if c.begin(wanted); wanted == "" && c.sent.algorithm != checksum.Default {
 		c.extra = checksum.Default.New()
 	}
-	put := func(_ context.Context, req *model.PutRequest) (*messages.FileRow, error) { return r.putContent(c, req) }
-	row, err := u.PutPart(r.ctx, multipart.PartName(int32(number)), &model.PutRequest{}, put)
-	return row, r.uploadError(err)
+	req, err := c.into(&model.PutRequest{})
+	if err != nil {
+		return nil, err
+	}
+	row, err := u.PutPart(r.ctx, multipart.PartName(int32(number)), req)
+	return row, r.uploadError(c.failure(err))
 }
 
 // partSum returns the checksum of a part, if its client sent or announced one.
@@ -202,7 +203,8 @@ func (r *request) abortUpload() error {
 		return err
 	}
 	if text := r.field("x-amz-if-match-initiated-time"); text != "" {
-		if at, _ := parseDate(text); !at.Equal(modified(upload.Record)) {
+		at, _ := parseDate(text)
+		if !at.Equal(modified(upload.Record)) && !at.After(time.Now()) { // S3 ignores the future
 			return errCondition("If-Match")
 		}
 	}

@@ -37,11 +37,11 @@ type Completion struct {
 	Path string
 	// Choose returns the parts that form the file, in order, or an error if they are not what the client describes. It
 	// adds the protocol's attributes and conditions to file, which has those of the record.
-	Choose func(file *messages.FileAttributes, stored []*messages.ListedFile) ([]*messages.ListedFile, error)
+	Choose func(file *messages.FileAttributes, stored Parts) (Parts, error)
 	// ID is stored with the file, so that a repeated completion finds it. "" if the protocol has no need of that.
 	ID string
-	// Made reports whether a file with the ID is the one that this request describes.
-	Made func(file *messages.ListedFile) (bool, error)
+	// Verify returns an error unless a file with the ID is the one that this request describes.
+	Verify func(file *messages.ListedFile) error
 }
 
 // Complete makes a file of the parts, without copying them, and returns its row without extents. The same log command
@@ -66,10 +66,7 @@ func (u *Upload) Complete(ctx context.Context, c Completion) (*messages.FileRow,
 	if oldest == nil {
 		return nil, cmp.Or(unknown, err)
 	}
-	if made, differs := c.Made(oldest); !made {
-		return nil, cmp.Or(differs, err)
-	}
-	return oldest.Row, nil
+	return oldest.Row, c.Verify(oldest)
 }
 
 func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileRow, error) {
@@ -104,11 +101,9 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 
 // Join replaces parts by one file, which may be a larger part. If a part has lost its content, Join deletes it, so that
 // a client which resumes sends it again, and returns an error that LostPart reads.
-func (u *Upload) Join(
-	ctx context.Context, file *messages.FileAttributes, parts []*messages.ListedFile,
-) (*messages.FileRow, error) {
+func (u *Upload) Join(ctx context.Context, file *messages.FileAttributes, parts Parts) (*messages.FileRow, error) {
 	file.Tenant = u.Tenant
-	file.SizeBytes, file.Crc32C = Sum(parts)
+	file.SizeBytes, file.Crc32C = parts.Sum()
 	command := &messages.ComposeFile{File: file, Directory: model.PartsDir + u.Name}
 	for _, part := range parts {
 		command.Parts = append(command.Parts,
@@ -150,7 +145,7 @@ func Tiers(record *messages.FileRow) (tier, asked model.Tier) {
 }
 
 // Sum returns the size and the checksum of the concatenated parts.
-func Sum(parts []*messages.ListedFile) (size uint64, crc uint32) {
+func (parts Parts) Sum() (size uint64, crc uint32) {
 	for _, f := range parts {
 		size, crc = size+f.Row.SizeBytes, model.JoinChecksums(crc, f.Row.Crc32C, f.Row.SizeBytes)
 	}

@@ -16,6 +16,7 @@ import (
 
 // store has files by path. Its Compose refuses the first `races` commands, as if a part had been replaced.
 type store struct {
+	Store
 	files map[string]*messages.FileRow
 	races int
 }
@@ -53,8 +54,8 @@ func begun(races int) (*store, *Upload, Completion) {
 		model.PartsDir + "u/00002": {Version: 3, SizeBytes: 7},
 	}}
 	return s, &Upload{Store: s, Name: "u", Go: func(f func()) func() { return f }}, Completion{
-		Path: "/box/f", ID: "u", Made: func(*messages.ListedFile) (bool, error) { return true, nil },
-		Choose: func(_ *messages.FileAttributes, stored []*messages.ListedFile) ([]*messages.ListedFile, error) {
+		Path: "/box/f", ID: "u", Verify: func(*messages.ListedFile) error { return nil },
+		Choose: func(_ *messages.FileAttributes, stored Parts) (Parts, error) {
 			return stored[:1], nil
 		},
 	}
@@ -86,7 +87,7 @@ func TestComplete_RecognisesOnlyItsOwnRepeat(t *testing.T) {
 		assert.EqualValues(t, 9, row.Version)
 	}
 	otherUpload, otherParts := c, c
-	otherUpload.ID, otherParts.Made = "v", func(*messages.ListedFile) (bool, error) { return false, nil }
+	otherUpload.ID, otherParts.Verify = "v", func(*messages.ListedFile) error { return ErrNoUpload }
 	for _, c := range []Completion{otherUpload, otherParts} {
 		_, err := u.Complete(t.Context(), c)
 		assert.Equal(t, ErrNoUpload, err)

@@ -1,6 +1,7 @@
 package multipart
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,7 @@ var ErrNoUpload error = model.Errorf(model.CodeNotFound, "find upload",
 
 // Store is the cluster. *edge.Client implements it, and describes the methods.
 type Store interface {
+	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
@@ -46,18 +48,20 @@ func (u *Upload) PartPath(name string) string { return model.PartsDir + u.Name +
 
 func (u *Upload) recordPath() string { return model.UploadsDir + u.Name }
 
-// Put stores a file, and returns its row.
-type Put func(ctx context.Context, req *model.PutRequest) (*messages.FileRow, error)
+func (u *Upload) put(ctx context.Context, req *model.PutRequest) (*messages.FileRow, error) {
+	req.Tenant = u.Tenant
+	reply, err := u.Store.Put(ctx, req)
+	return reply.GetRow(), cmp.Or(err, reply.GetError().Err("put"), reply.GetResult().Err("put"))
+}
 
 // Begin finds the upload, or else stores its record with the attributes of req. It reports whether the upload is new.
-func (u *Upload) Begin(ctx context.Context, req model.PutRequest, put Put) (created bool, err error) {
-	req.Tenant, req.Path, req.MustNotExist = u.Tenant, u.recordPath(), true
-	req.Size, req.Body, req.IdempotencyKey = 0, strings.NewReader(""), ""
+func (u *Upload) Begin(ctx context.Context, req model.PutRequest) (created bool, err error) {
+	req.Path, req.MustNotExist, req.Body, req.IdempotencyKey = u.recordPath(), true, strings.NewReader(""), ""
 	for {
 		if u.Record, err = u.record(ctx); err != nil || u.Record != nil {
 			return false, err
 		}
-		if u.Record, err = put(ctx, &req); model.CodeOf(err) != model.CodePreconditionFailed {
+		if u.Record, err = u.put(ctx, &req); model.CodeOf(err) != model.CodePreconditionFailed {
 			return err == nil, err
 		}
 	}
@@ -87,10 +91,10 @@ func (u *Upload) list(ctx context.Context, req *messages.List) (*messages.ListRe
 
 // PutPart stores the content of req as a part, in place of an earlier one of its name. It returns ErrNoUpload, and
 // stores nothing, if the upload has ended since Find.
-func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest, put Put) (*messages.FileRow, error) {
-	req.Tenant, req.Path, req.Source, req.SourceVersion = u.Tenant, u.PartPath(name), u.recordPath(), u.Record.Version
+func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest) (*messages.FileRow, error) {
+	req.Path, req.Source, req.SourceVersion = u.PartPath(name), u.recordPath(), u.Record.Version
 	req.Placed, req.Tier = Tiers(u.Record)
-	row, err := put(ctx, req)
+	row, err := u.put(ctx, req)
 	if reason(err) == reasonChanged { // the record, or the file from which the part is copied
 		if gone := u.Find(ctx); gone != nil {
 			return nil, gone
@@ -99,11 +103,14 @@ func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest
 	return row, err
 }
 
+// Parts are files in the directory of an upload.
+type Parts []*messages.ListedFile
+
 // AllParts is more than any upload has.
 const AllParts = 1 << 30
 
 // Parts returns up to most parts whose name is greater than after, and reports whether there are more.
-func (u *Upload) Parts(ctx context.Context, after string, most int) (parts []*messages.ListedFile, more bool, _ error) {
+func (u *Upload) Parts(ctx context.Context, after string, most int) (parts Parts, more bool, _ error) {
 	if after != "" {
 		after = u.PartPath(after)
 	}
@@ -161,7 +168,7 @@ func (u *Upload) cleanUp(ctx context.Context) {
 const deletesAtOnce = 32
 
 // Remove deletes parts, except those that were stored again since they were listed.
-func (u *Upload) Remove(ctx context.Context, parts []*messages.ListedFile) error {
+func (u *Upload) Remove(ctx context.Context, parts Parts) error {
 	for some := range slices.Chunk(parts, deletesAtOnce) {
 		errs, waits := make([]error, len(some)), make([]func(), len(some))
 		for i, part := range some {
