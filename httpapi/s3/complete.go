@@ -151,8 +151,8 @@ func (c *completion) chooseParts(
 	upload *messages.FileRow, stored multipart.Parts,
 ) (parts multipart.Parts, chosen []*messages.FileRow, err error) {
 	if _, kind := announced(upload); c.kind != "" && kind != "" && c.kind != kind {
-		return nil, nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request "+
-			"must use the same checksum mode.", kind)
+		return nil, nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete "+
+			"request must use the same checksum mode.", kind)
 	}
 	byName, last := make(map[string]*messages.ListedFile, len(stored)), int32(0)
 	for _, part := range stored {
